@@ -73,6 +73,10 @@ void durable_actor::after_save(std::function<void()> action) {
   core_->after_save(std::move(action));
 }
 
+void durable_actor::set_fallback(caf::behavior handlers) {
+  core_->set_fallback(std::move(handlers));
+}
+
 void durable_actor::on_alarm(std::function<void(wall_time due)> handler) {
   core_->on_alarm(std::move(handler));
 }

@@ -26,6 +26,7 @@
 #include "actors/common/lease_view.hpp"
 #include "actors/common/time_of_day.hpp"
 #include "actors/common/type_meter.hpp"
+#include "libpaxtor/base/time.hpp"
 #include "libpaxtor/registry/cell.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/session/durable/recent_refusals.hpp"
@@ -167,6 +168,13 @@ public:
   void count_refused() { refused_.add(); }
   [[nodiscard]] std::uint64_t refused() const { return refused_.value(); }
 
+  // -- for the records of slow requests, by the clock of net::deadline_now ------------------------
+  /// When its host began to load or make it. The host sets it before the instance runs.
+  void set_start_began(time_point began) { start_began_ = began; }
+  [[nodiscard]] time_point start_began() const { return start_began_; }
+  /// Its mailbox_limit notes here when the current request has arrived. Only for its own thread.
+  [[nodiscard]] time_point& request_arrival() { return request_arrival_; }
+
   // -- for an instance with children (F9) ---------------------------------------------------------
   /// The instance's actor id, from its first adoption on. A constructor that throws leaves no other
   /// trace of it.
@@ -205,6 +213,8 @@ private:
   const caf::actor_addr host_;
   std::unique_ptr<actors::durable_start> durable_start_;
   std::atomic<std::uint64_t> alarm_ms_ = 0;
+  time_point start_began_{};
+  time_point request_arrival_{};
   net::counter handled_;
   net::counter refused_;
   mutable std::mutex failures_mutex_;

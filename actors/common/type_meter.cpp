@@ -4,6 +4,8 @@
 #include <atomic>
 #include <numeric>
 
+#include "actors/common/time_of_day.hpp"
+
 namespace paxtor::actors {
 
 std::uint64_t time_counts::total() const {
@@ -67,6 +69,28 @@ void type_meter::count_alarm(std::uint64_t due_ms, std::uint64_t now_ms) {
   constexpr std::uint64_t day_ms = 86'400'000;
   const auto late_ms = std::min(now_ms - std::min(due_ms, now_ms), day_ms);
   own_shard().alarm_late.add(std::chrono::milliseconds{static_cast<std::int64_t>(late_ms)});
+}
+
+void type_meter::record_slow(const std::string& key, std::string_view message,
+                             const request_times& times) {
+  if (!is_slow(times))
+    return;
+  const auto in_ms = [](std::chrono::nanoseconds time) {
+    return static_cast<std::uint64_t>(std::chrono::round<std::chrono::milliseconds>(time).count());
+  };
+  const std::lock_guard guard{slow_mutex_};
+  slow_.add({key, std::string{message}, in_ms(times.start), in_ms(times.mailbox),
+             in_ms(times.handler), in_ms(times.save), time_of_day{}.now_ms()});
+}
+
+slow_log::period type_meter::end_slow_period() {
+  const std::lock_guard guard{slow_mutex_};
+  return slow_.end_period(time_of_day{}.now_ms());
+}
+
+std::vector<slow_request> type_meter::slow_requests() const {
+  const std::lock_guard guard{slow_mutex_};
+  return slow_.kept();
 }
 
 void type_meter::count_start() {

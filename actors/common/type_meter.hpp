@@ -4,6 +4,7 @@
 /// What a host counts for each singleton type.
 
 #include <array>
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -12,9 +13,12 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <string_view>
+#include <tuple>
 #include <utility>
 #include <vector>
 
+#include "actors/common/slow_log.hpp"
 #include "net/telemetry/metrics.hpp"
 
 namespace paxtor::actors {
@@ -65,15 +69,35 @@ struct type_counts {
 struct stalled_key {
   std::string key; ///< canonical
   std::uint64_t seconds = 0;
-  void fields(auto& archive) { archive(key, seconds); }
+  /// A handler is known to run, and so to keep a thread from others. A host of 0.6.0 sets neither.
+  bool in_handler = false;
+  /// The actor without progress is one that the instance has adopted.
+  bool in_child = false;
+  void fields(auto& archive) { archive(key, seconds, in_handler, in_child); }
+
+  /// Lists are short, so causes must come before the instances that only wait for a thread.
+  [[nodiscard]] bool comes_before(const stalled_key& other) const {
+    return std::tie(in_handler, in_child, seconds)
+           > std::tie(other.in_handler, other.in_child, other.seconds);
+  }
 };
 
-/// Counts for one type. No call of an instance takes a lock, or allocates.
+/// Where the time of one request has gone on its host.
+struct request_times {
+  std::chrono::nanoseconds start{};
+  std::chrono::nanoseconds mailbox{};
+  std::chrono::nanoseconds handler{};
+  std::chrono::nanoseconds save{};
+};
+
+/// Counts for one type. No call of an instance takes a lock or allocates, except `record_slow`.
 class type_meter {
 public:
   using clock = std::chrono::steady_clock;
 
-  type_meter(std::string type, bool durable) : type_(std::move(type)), durable_(durable) {}
+  /// `slow_after` is node_options::slow_request.
+  type_meter(std::string type, bool durable, std::chrono::milliseconds slow_after = {})
+      : type_(std::move(type)), durable_(durable), slow_after_(slow_after) {}
 
   [[nodiscard]] const std::string& type() const { return type_; }
   [[nodiscard]] bool durable() const { return durable_; }
@@ -86,6 +110,18 @@ public:
   void count_save(std::uint64_t bytes);
   /// Both are times of day.
   void count_alarm(std::uint64_t due_ms, std::uint64_t now_ms);
+  /// True for the first caller only: one instance of a type looks for a catch-all handler.
+  [[nodiscard]] bool claim_catch_all_probe() { return !is_probed_ && !is_probed_.exchange(true); }
+
+  // -- slow requests, on any thread ---------------------------------------------------------------
+  [[nodiscard]] bool is_slow(const request_times& times) const {
+    return slow_after_.count() > 0
+           && times.start + times.mailbox + times.handler + times.save >= slow_after_;
+  }
+  /// Does nothing unless `is_slow`.
+  void record_slow(const std::string& key, std::string_view message, const request_times& times);
+  [[nodiscard]] slow_log::period end_slow_period();
+  [[nodiscard]] std::vector<slow_request> slow_requests() const;
 
   // -- for the host alone -------------------------------------------------------------------------
   void count_start();
@@ -132,6 +168,8 @@ private:
   std::array<shard, shard_count> shards_;
   const std::string type_;
   const bool durable_;
+  const std::chrono::milliseconds slow_after_;
+  std::atomic<bool> is_probed_ = false;
   net::shared_counter refused_messages_;
   net::counter plain_requests_;
   net::counter starts_;
@@ -139,6 +177,8 @@ private:
   net::gauge running_;
   mutable std::mutex stalled_mutex_;
   std::vector<stalled_key> stalled_;
+  mutable std::mutex slow_mutex_;
+  slow_log slow_;
 };
 
 /// One meter for each actor type of a program, by name.

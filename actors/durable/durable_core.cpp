@@ -121,6 +121,7 @@ caf::behavior durable_core::own_handlers() {
       timer_ms_ = 0;
       settle();
     },
+    [this](catch_all_probe_atom) { probe_for_catch_all(); },
     [this](actors::has_caller_atom) { run_postponed_function(); },
     [this](actors::time_moved_atom) {
       timer_ms_ = 0;
@@ -159,6 +160,9 @@ caf::behavior durable_core::make_behavior() {
   settle_soon(); // An alarm that is overdue runs before the first message.
   if (!postpones_function())
     run_function();
+  request_timer_.on_started(
+    actors::request_timer::moment{instance_->start_began().time_since_epoch()},
+    actors::type_meter::clock::now());
   after_message();
   return intercepted_handlers();
 }
@@ -218,6 +222,7 @@ void durable_core::on_exit() {
   thrown_ = nullptr;
   refusal_ = {};
   handlers_ = {};
+  fallback_ = {};
   actions_.clear();
   alarm_handlers_.clear();
   kept_.reset();
@@ -237,6 +242,7 @@ void durable_core::break_promises(const caf::error& why) {
   for (auto& [id, held] : std::exchange(held_, {})) {
     if (!held.promise.pending())
       continue;
+    record_if_slow(held.timed, actors::type_meter::clock::now());
     if (!held.is_error)
       meter_->count_error();
     net::break_promise(held.promise, why);

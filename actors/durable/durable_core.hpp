@@ -25,6 +25,7 @@
 #include "actors/common/instance_state.hpp"
 #include "actors/common/mistakes.hpp"
 #include "actors/durable/courier.hpp"
+#include "actors/durable/request_timer.hpp"
 #include "actors/durable/save_messages.hpp"
 #include "actors/durable/value_format.hpp"
 #include "libpaxtor/session/durable/turn_runner.hpp"
@@ -34,6 +35,9 @@
 #include "net/caf/runtime/weak_timer.hpp"
 
 namespace paxtor::detail {
+
+/// An instance to itself, and then to its behavior, where only a catch-all takes it.
+using catch_all_probe_atom = atom<"pxCatchAll">;
 
 /// Throws state_error if the change was refused.
 void require(const session::row_refusal& refusal);
@@ -62,6 +66,7 @@ public:
   void note_edit();
   void erase();
   void after_save(std::function<void()> action);
+  void set_fallback(caf::behavior handlers) { fallback_ = std::move(handlers); }
   void on_alarm(std::function<void(wall_time)> handler);
   void on_alarm(const std::string& kind, named_alarm_handler handler);
   void set_alarm(std::uint64_t due_ms);
@@ -105,6 +110,7 @@ private:
     actors::type_meter::clock::time_point since{};
     /// It has been counted as an error already.
     bool is_error = false;
+    std::optional<actors::request_timer::handled_request> timed{};
   };
 
   // -- durable_core.cpp: the actor's life, its value and its saves --------------------------------
@@ -146,6 +152,14 @@ private:
   // -- durable_turns.cpp: the user's code, and its failures ---------------------------------------
   /// The user's code is about to change something.
   void note_change();
+  /// Tries the behavior with a message that has another form too, with or without a key.
+  [[nodiscard]] bool invoke_first_form(net::handler_call& call);
+  [[nodiscard]] bool invoke_fallback(net::handler_call& call);
+  void probe_for_catch_all();
+  /// Runs a handler that no request has caused. It is recorded if it is slow, because requests wait
+  /// behind it.
+  [[nodiscard]] session::turn_result run_timed(const char* subject,
+                                               const std::function<session::turn_result()>& code);
   void on_response(net::handler_call& call, caf::behavior& handlers);
   void on_timeout();
 
@@ -171,6 +185,8 @@ private:
   /// Sends the reply now, or when `send_reply` names `held`.
   void reply(held_reply answer, std::optional<session::reply_id> held);
   void send_reply(session::reply_id id) override;
+  void record_if_slow(std::optional<actors::request_timer::handled_request> request,
+                      actors::request_timer::moment now);
 
   // -- durable_calls.cpp: calls with JSON ---------------------------------------------------------
   void on_json_call(net::handler_call& call);
@@ -182,11 +198,11 @@ private:
   }
   [[nodiscard]] session::turn_result run_answer(const session::outgoing_message& message,
                                                 const blob& answer) override {
-    return courier_.run_answer(message, answer);
+    return run_timed("an answer", [&] { return courier_.run_answer(message, answer); });
   }
   [[nodiscard]] session::turn_result run_no_answer(const session::outgoing_message& message,
                                                    bool may_have_run) override {
-    return courier_.run_no_answer(message, may_have_run);
+    return run_timed("an answer", [&] { return courier_.run_no_answer(message, may_have_run); });
   }
   [[nodiscard]] bool recall_job(const std::string& id) override { return courier_.recall_job(id); }
   [[nodiscard]] result<blob> pack_refusal(const session::turn_failure& limit) override {
@@ -220,6 +236,9 @@ private:
   /// As collections::function_due_ms. None: the function is not postponed.
   std::optional<std::uint64_t> function_due_ms_;
   caf::behavior handlers_;
+  caf::behavior fallback_;
+  /// Counts the calls of `note_change`.
+  std::uint64_t changes_ = 0;
   /// By kind, and the single alarm has none. Shared, because a handler may replace itself.
   std::map<std::string, std::shared_ptr<named_alarm_handler>> alarm_handlers_;
   std::map<session::reply_id, std::function<void()>> actions_;
@@ -235,6 +254,7 @@ private:
   /// These two are of the message whose handler runs.
   actors::type_meter::clock::time_point handler_began_{};
   net::answer_path answer_path_;
+  actors::request_timer request_timer_;
   bool warned_of_reused_key_ = false;
 
   std::shared_ptr<actors::save_slot> save_slot_ = std::make_shared<actors::save_slot>();

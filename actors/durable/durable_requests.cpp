@@ -36,6 +36,11 @@ bool is_from_others(const caf::mailbox_element& element, const caf::abstract_act
 void durable_core::on_message(net::handler_call& call) {
   const bool is_request = self_->current_message_id().is_request();
   handler_began_ = actors::type_meter::clock::now();
+  std::optional<actors::request_timer::moment> arrived;
+  if (const auto noted = std::exchange(instance_->request_arrival(), {});
+      is_request && noted != time_point{})
+    arrived.emplace(noted.time_since_epoch());
+  request_timer_.begin(handler_began_, arrived, net::message_shape{call.message});
   if (call.message.match_elements<delivery_atom, std::string>())
     on_delivery(call);
   else if (call.message.match_elements<actors::message_order_atom, std::string>())
@@ -48,7 +53,9 @@ void durable_core::on_message(net::handler_call& call) {
   // With CAF 1.x, exit and down messages come here too, and match no handler.
   if (call.outcome != net::handler_call::status::handled && !is_request)
     return;
-  const auto time = actors::type_meter::clock::now() - handler_began_;
+  const auto now = actors::type_meter::clock::now();
+  const auto time = now - handler_began_;
+  record_if_slow(request_timer_.end_handler(now), now);
   instance_->count_handled();
   meter_->count_handler(time);
   if (is_request && call.reply)
@@ -132,9 +139,12 @@ auto durable_core::run_handler(net::handler_call& call, bool has_key)
   };
   session::turn_result failure;
   try {
-    if (!call.invoke(handlers_) && has_key) {
+    if (!has_key) {
+      if (!call.invoke(handlers_))
+        (void)invoke_fallback(call);
+    } else if (!invoke_first_form(call)) {
       net::handler_call keyless{rest.emplace(net::without_first(net::take_content(element)))};
-      if (rest->empty() || !keyless.invoke(handlers_))
+      if (rest->empty() || (!keyless.invoke(handlers_) && !invoke_fallback(keyless)))
         failure = {session::turn_failure::kind::no_handler, "no handler takes " + types()};
       call.outcome = net::handler_call::status::handled;
       call.reply = std::move(keyless.reply);
@@ -243,12 +253,25 @@ void durable_core::on_order(net::handler_call& call) {
 // -- replies --------------------------------------------------------------------------------------
 
 void durable_core::reply(held_reply answer, std::optional<session::reply_id> held) {
+  const auto now = actors::type_meter::clock::now();
+  if (!answer.timed)
+    answer.timed = request_timer_.end_handler(now);
   if (held) {
     held_.emplace_hint(held_.end(), *held, std::move(answer));
     return;
   }
-  meter_->count_reply(actors::type_meter::clock::now() - answer.since);
+  meter_->count_reply(now - answer.since);
+  record_if_slow(answer.timed, now);
   answer.promise.deliver(std::move(answer.values));
+}
+
+void durable_core::record_if_slow(std::optional<actors::request_timer::handled_request> request,
+                                  actors::request_timer::moment now) {
+  if (!request)
+    return;
+  request->times.save = now - request->handler_ended;
+  if (meter_->is_slow(request->times))
+    meter_->record_slow(instance_->key(), request->shape.text(self_->system()), request->times);
 }
 
 void durable_core::send_reply(session::reply_id id) {

@@ -58,6 +58,7 @@ void require(const session::row_refusal& refusal) {
 // -- what handlers call ---------------------------------------------------------------------------
 
 void durable_core::note_change() {
+  ++changes_;
   answer_path_.set_has_changed(true);
   settle_soon();
 }
@@ -117,16 +118,80 @@ result<std::optional<caf::message>> durable_core::call_handler(caf::message valu
                                                                const once* key) {
   if (values.empty())
     return problem{"no handler takes an empty message"};
-  if (net::handler_call call{values}; call.invoke(handlers_))
-    return std::move(call.reply);
-  caf::message other;
-  if (values.match_element<once>(0))
-    other = net::without_first(values);
-  else if (key != nullptr)
-    other = net::joined(caf::make_message(*key), values);
-  if (net::handler_call call{other}; !other.empty() && call.invoke(handlers_))
-    return std::move(call.reply);
-  return problem{"no handler takes (" + net::names_of(self_->system(), values) + ")"};
+  const bool has_key = values.match_element<once>(0);
+  const auto dispatch = [&]() -> result<std::optional<caf::message>> {
+    if (net::handler_call call{values};
+        has_key || key != nullptr ? invoke_first_form(call) : call.invoke(handlers_))
+      return std::move(call.reply);
+    caf::message other;
+    if (has_key)
+      other = net::without_first(values);
+    else if (key != nullptr)
+      other = net::joined(caf::make_message(*key), values);
+    if (net::handler_call call{other}; !other.empty() && call.invoke(handlers_))
+      return std::move(call.reply);
+    if (net::handler_call call{has_key ? other : values}; invoke_fallback(call))
+      return std::move(call.reply);
+    return problem{"no handler takes (" + net::names_of(self_->system(), values) + ")"};
+  };
+  const net::message_shape shape{values};
+  const auto began = actors::type_meter::clock::now();
+  try {
+    auto returned = dispatch();
+    request_timer_.on_part(shape, actors::type_meter::clock::now() - began);
+    return returned;
+  } catch (...) {
+    request_timer_.on_part(shape, actors::type_meter::clock::now() - began);
+    throw;
+  }
+}
+
+// CAF tells neither which handlers a behavior has, nor which one has run. Trying the other form as
+// well could run a request twice. So a catch-all can only be found and reported. The probe reaches
+// the user's code, and therefore waits for the symptom: a success without a change or a value.
+bool durable_core::invoke_first_form(net::handler_call& call) {
+  const auto changes_before = changes_;
+  if (!call.invoke(handlers_))
+    return false;
+  if (net::caf_version >= 10000 && changes_ == changes_before && call.reply && call.reply->empty()
+      && meter_->claim_catch_all_probe())
+    self_->enqueue(net::make_anonymous_element(catch_all_probe_atom::value), self_->context());
+  return true;
+}
+
+void durable_core::probe_for_catch_all() {
+  const auto probe = [this]() -> std::variant<session::call_reply, turn_failure> {
+    auto message = caf::make_message(catch_all_probe_atom::value);
+    try {
+      if (!net::handler_call{message}.invoke(handlers_))
+        return session::call_reply{};
+    } catch (...) {
+      // Only a catch-all can have thrown.
+    }
+    return turn_failure{turn_failure::kind::no_handler,
+                        "a handler for caf::message takes request_once and durable messages away "
+                        "from their handlers: move it to self->set_fallback in the type "
+                          + mistakes_.type,
+                        errc::none, "that looks for a catch-all"};
+  };
+  // As a JSON call, because every type undoes those.
+  (void)turns_.on_call({turn_cause::json_call}, probe);
+}
+
+bool durable_core::invoke_fallback(net::handler_call& call) {
+  // A copy, because a handler may replace itself.
+  auto handlers = fallback_;
+  return handlers && call.outcome == net::handler_call::status::unmatched && !call.message.empty()
+         && call.invoke(handlers);
+}
+
+session::turn_result durable_core::run_timed(const char* subject,
+                                             const std::function<session::turn_result()>& code) {
+  const auto began = actors::type_meter::clock::now();
+  auto failure = code();
+  meter_->record_slow(instance_->key(), subject,
+                      {.handler = actors::type_meter::clock::now() - began});
+  return failure;
 }
 
 void durable_core::keep_requests() {
@@ -143,7 +208,7 @@ void durable_core::drop_requests() {
 }
 
 void durable_core::on_response(net::handler_call& call, caf::behavior& handlers) {
-  turns_.on_response([&]() -> session::turn_result {
+  const auto handler = [&]() -> session::turn_result {
     try {
       (void)call.invoke(handlers);
       return std::nullopt;
@@ -153,21 +218,23 @@ void durable_core::on_response(net::handler_call& call, caf::behavior& handlers)
       call.reply.emplace();
       return caught("in a .then");
     }
-  });
+  };
+  turns_.on_response([&] { return run_timed("a response", std::cref(handler)); });
   if (!net::awaits_replies(*self_))
     settle_soon();
   after_message();
 }
 
 void durable_core::on_timeout() {
-  turns_.on_timeout([this]() -> session::turn_result {
+  const auto handler = [this]() -> session::turn_result {
     try {
       handlers_.handle_timeout();
       return std::nullopt;
     } catch (...) {
       return caught({});
     }
-  });
+  };
+  turns_.on_timeout([&] { return run_timed("a timeout", handler); });
   after_message();
 }
 
@@ -181,22 +248,26 @@ session::turn_result durable_core::run_alarm(const session::named_alarm& alarm) 
                         "it has no handler: call on_alarm in the singleton's function", errc::none,
                         subject()};
   meter_->count_alarm(alarm.due_ms, now_ms());
-  try {
-    const auto handler = known->second;
-    (*handler)(alarm.id, wall_time{std::chrono::milliseconds{alarm.due_ms}});
-    return std::nullopt;
-  } catch (...) {
-    return caught(subject());
-  }
+  return run_timed("an alarm", [&]() -> session::turn_result {
+    try {
+      const auto handler = known->second;
+      (*handler)(alarm.id, wall_time{std::chrono::milliseconds{alarm.due_ms}});
+      return std::nullopt;
+    } catch (...) {
+      return caught(subject());
+    }
+  });
 }
 
 session::turn_result durable_core::run_action(session::reply_id action) {
-  try {
-    actions_.extract(action).mapped()();
-    return std::nullopt;
-  } catch (...) {
-    return caught({});
-  }
+  return run_timed("after_save", [&]() -> session::turn_result {
+    try {
+      actions_.extract(action).mapped()();
+      return std::nullopt;
+    } catch (...) {
+      return caught({});
+    }
+  });
 }
 
 // -- its failures ---------------------------------------------------------------------------------

@@ -50,7 +50,11 @@ nlohmann::json type_json(const std::string& name, const type_summary& type) {
   auto stalled = json::array();
   for (const auto& [node, stall] : type.stalled)
     if (const auto key = term::parse(stall.key))
-      stalled.push_back({{"key", key->to_json()}, {"node", node}, {"seconds", stall.seconds}});
+      stalled.push_back({{"key", key->to_json()},
+                         {"node", node},
+                         {"seconds", stall.seconds},
+                         {"in_handler", stall.in_handler},
+                         {"in_child", stall.in_child}});
   auto hosts = json::array();
   for (const auto& host : type.hosts)
     hosts.push_back({{"node", host.node},
@@ -133,12 +137,15 @@ void cluster_activity::add(const std::string& node, const host_activity& answer)
     sum.alarm_late += counts.alarm_late;
     for (const auto& stall : type.stalled)
       sum.stalled.emplace(node, stall);
+    for (const auto& record : type.slow)
+      slow.push_back({record, type.type, node});
     sum.hosts.push_back({node, type.running, rate(counts.requests), rate(counts.errors)});
     for (const auto& busy : type.busiest)
       sum.busiest.push_back({busy.key, node, rate(busy.requests)});
     std::ranges::stable_sort(sum.busiest, std::greater{}, &type_summary::busy_key::requests);
     sum.busiest.resize(std::min(sum.busiest.size(), max_busy_keys));
   }
+  std::ranges::sort(slow, std::greater{}, &slow_request::at_ms);
 }
 
 std::optional<std::chrono::nanoseconds> percentile(const time_counts& times, double share) {
@@ -157,11 +164,31 @@ std::optional<std::chrono::nanoseconds> percentile(const time_counts& times, dou
   return std::chrono::nanoseconds{lower};
 }
 
+void to_json(nlohmann::json& out, const hosted_slow_request& slow) {
+  const auto key = term::parse(slow.key);
+  out = {{"key", key ? key->to_json() : nlohmann::json(slow.key)},
+         {"type", slow.type},
+         {"node", slow.node},
+         {"at", paxtor::to_string(slow.at())},
+         {"request", slow.message},
+         {"total_ms", slow.total_ms()},
+         {"start_ms", slow.start_ms},
+         {"mailbox_ms", slow.mailbox_ms},
+         {"handler_ms", slow.handler_ms},
+         {"save_ms", slow.save_ms},
+         {"count", slow.count}};
+}
+
 void to_json(nlohmann::json& out, const cluster_activity& activity) {
   out = {{"window_seconds", static_cast<double>(activity.window_ms) / 1000},
          {"hosts", activity.hosts},
          {"missing", nlohmann::json::array()},
+         {"slow_requests", nlohmann::json::array()},
          {"types", nlohmann::json::array()}};
+  // The dashboard asks every few seconds, and a large cluster may keep many thousands.
+  constexpr std::size_t max_slow_listed = 500;
+  for (std::size_t i = 0; i < std::min(activity.slow.size(), max_slow_listed); ++i)
+    out["slow_requests"].push_back(activity.slow[i]);
   for (const auto& [name, why] : activity.missing)
     out["missing"].push_back({{"node", name}, {"why", why}});
   for (const auto& [name, type] : activity.types)

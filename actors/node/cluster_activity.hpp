@@ -60,6 +60,15 @@ struct type_summary {
   std::multimap<std::string, stalled_key> stalled;
 };
 
+struct hosted_slow_request : slow_request {
+  std::string type;
+  std::string node;
+
+  [[nodiscard]] wall_time at() const { return wall_time{std::chrono::milliseconds{at_ms}}; }
+};
+
+void to_json(nlohmann::json& out, const hosted_slow_request& slow);
+
 struct cluster_activity {
   /// The longest window of any host.
   std::uint64_t window_ms = 0;
@@ -68,6 +77,8 @@ struct cluster_activity {
   /// The other hosts, each with the reason.
   std::map<std::string, std::string> missing;
   std::map<std::string, type_summary> types;
+  /// All that the hosts keep. The latest comes first.
+  std::vector<hosted_slow_request> slow;
 
   void add(const std::string& node, const host_activity& answer);
 };

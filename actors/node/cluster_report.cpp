@@ -114,13 +114,18 @@ std::vector<std::string> ask_key_warnings(caf::scoped_actor& self, const cluster
 std::vector<std::string> ask_stall_warnings(const cluster& asker, member_list nodes) {
   constexpr std::size_t max_named = 10;
   std::erase_if(nodes.members, [](const node_report& member) { return member.singletons == 0; });
-  std::vector<std::string> lines;
+  std::vector<std::pair<std::string, stalled_key>> stalls;
   for (const auto& [name, type] : gather_activity(asker, nodes).types)
-    for (const auto& [node, stall] : type.stalled)
-      if (lines.size() < max_named)
-        lines.push_back("singleton " + shortened(stall.key) + " on node " + node
-                        + " is stalled for " + std::to_string(stall.seconds)
-                        + " s: see paxtor why");
+    stalls.insert(stalls.end(), type.stalled.begin(), type.stalled.end());
+  std::ranges::stable_sort(stalls, &stalled_key::comes_before,
+                           &std::pair<std::string, stalled_key>::second);
+  std::vector<std::string> lines;
+  for (const auto& [node, stall] : stalls)
+    if (lines.size() < max_named)
+      lines.push_back("singleton " + shortened(stall.key) + " on node " + node + " is stalled for "
+                      + std::to_string(stall.seconds) + " s"
+                      + (stall.in_handler ? " in a handler" : "")
+                      + (stall.in_child ? " in a child" : "") + ": see paxtor why");
   return lines;
 }
 

@@ -82,7 +82,7 @@ node::node(caf::actor_system& sys, plan what)
       peers_(std::make_shared<net::peer_table>()),
       names_(std::make_shared<name_table>(sys, plan_.handle_buffer_bytes, plan_.policies)),
       lease_(std::make_shared<detail::lease_view>()),
-      meters_(std::make_shared<type_meters>(make_type_meters(sys))),
+      meters_(std::make_shared<type_meters>(make_type_meters(sys, plan_.options.slow_request))),
       progress_(std::make_shared<join_progress>()) {}
 
 node::~node() = default;

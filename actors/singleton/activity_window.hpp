@@ -35,9 +35,11 @@ struct type_activity {
   /// Among the instances that run. The busiest comes first.
   std::vector<key_activity> busiest{};
 
-  /// As many at most. The longest stall comes first.
+  /// As many at most. In the order of stalled_key::comes_before.
   std::vector<stalled_key> stalled{};
-  void fields(auto& archive) { archive(type, durable, running, counts, busiest, stalled); }
+  /// All that the host keeps, also from before the window.
+  std::vector<slow_request> slow{};
+  void fields(auto& archive) { archive(type, durable, running, counts, busiest, stalled, slow); }
 };
 
 /// A host's answer to activity_atom. All its counts are those of the window.

@@ -20,17 +20,47 @@ constexpr std::chrono::milliseconds pause_between_slices{25};
 
 } // namespace
 
-type_meters make_type_meters(const caf::actor_system& sys) {
+type_meters make_type_meters(const caf::actor_system& sys, std::chrono::milliseconds slow_after) {
   const auto durable = durable_types(sys);
   type_meters meters;
   for (const auto& type : net::actor_types(sys))
-    meters[type] = std::make_shared<type_meter>(type, durable.contains(type));
+    meters[type] = std::make_shared<type_meter>(type, durable.contains(type), slow_after);
   return meters;
+}
+
+void host_actor::count_start_step(const term& name, token grant) {
+  starts_began_.try_emplace({name.text(), grant.value}, net::deadline_now());
+}
+
+void host_actor::count_initialized(const instance& started) {
+  started.meter->record_slow(started.state->key(), "its start",
+                             {.start = net::deadline_now() - started.state->start_began()});
+}
+
+void host_actor::log_slow_requests() {
+  for (const auto& [type, meter] : *durable_start_.meters) {
+    const auto period = meter->end_slow_period();
+    for (const auto& slow : period.records)
+      log_.warn("a request was slow", {{"name", slow.key},
+                                       {"type", type},
+                                       {"request", slow.message},
+                                       {"total_ms", slow.total_ms()},
+                                       {"start_ms", slow.start_ms},
+                                       {"mailbox_ms", slow.mailbox_ms},
+                                       {"handler_ms", slow.handler_ms},
+                                       {"save_ms", slow.save_ms},
+                                       {"count", slow.count}});
+    if (period.left_out > 0)
+      log_.warn("more requests were slow, and have no record",
+                {{"type", type}, {"count", period.left_out}});
+  }
 }
 
 void host_actor::count_start(instance& started, const std::string& type) {
   started.meter = durable_start_.meters->at(type).get();
   started.meter->count_start();
+  const auto began = starts_began_.extract({started.state->key(), started.state->token()});
+  started.state->set_start_began(began ? began.mapped() : net::deadline_now());
   if (activity_)
     return;
   activity_.emplace(boot_now());
@@ -62,13 +92,17 @@ void host_actor::count_slice(local_actor_id first) {
     delayed_send(this, pause_between_slices, count_atom::value, std::uint64_t{next->first.value});
     return;
   }
+  publish_stalls();
+  log_slow_requests();
   std::vector<type_activity> totals;
-  for (const auto& [type, meter] : *durable_start_.meters) {
-    meter->set_stalled(std::exchange(stalled_[type], {}));
+  for (const auto& [type, meter] : *durable_start_.meters)
     if (meter->has_started())
-      totals.push_back(
-        {type, meter->durable(), meter->running(), meter->read(), {}, meter->stalled()});
-  }
+      totals.push_back({.type = type,
+                        .durable = meter->durable(),
+                        .running = meter->running(),
+                        .counts = meter->read(),
+                        .stalled = meter->stalled(),
+                        .slow = meter->slow_requests()});
   activity_->end_pass(boot_now(), std::move(totals));
   delayed_send(this, pause_between_passes, count_atom::value, std::uint64_t{0});
 }

@@ -126,6 +126,7 @@ caf::behavior host_actor::make_behavior() {
     },
     [this](no_starts_atom) {
       host_.on_session_over();
+      starts_began_.clear();
       give_up_starts("its node lost its session or left before it was started");
       flush();
     },
@@ -170,6 +171,8 @@ caf::behavior host_actor::make_behavior() {
     [this](count_atom, std::uint64_t first) { count_slice(local_actor_id{first}); },
     [this](initialized_atom, caf::actor_id id) {
       const auto known = instances_.find(local_actor_id{id});
+      if (known != instances_.end())
+        count_initialized(known->second);
       if (known != instances_.end() && !net::has_ended(known->second.actor.get()))
         host_.on_initialized(boot_now(), known->first);
       flush();
@@ -233,6 +236,7 @@ void host_actor::on_exit() {
   if (!instances_.empty())
     log_.info("stopping singletons because the node is stopping", {{"count", instances_.size()}});
   instances_.clear();
+  log_slow_requests();
   host_ = session::host{};
   first_calls_.clear();
   for (const auto& starter : starts_->close())
@@ -344,10 +348,12 @@ void host_actor::flush() {
 }
 
 void host_actor::carry_out(const session::host_output::spawn& output) {
+  count_start_step(output.order.name, output.order.grant);
   employ(output.order);
 }
 
 void host_actor::carry_out(const session::host_output::load_state& output) {
+  count_start_step(output.name, output.grant);
   send(agent_, output);
 }
 
@@ -399,8 +405,11 @@ const caf::strong_actor_ptr& host_actor::front_of(instance& running) {
   if (running.durable && running.state->is_woken())
     caf::anon_send(caf::actor_cast<caf::actor>(running.actor), has_caller_atom::value);
   if (mailboxes_)
-    running.limit =
-      std::make_shared<net::mailbox_limit>(running.actor, running.state->key(), mailboxes_);
+    running.limit = std::make_shared<net::mailbox_limit>(
+      running.actor, running.state->key(), mailboxes_,
+      running.durable
+        ? std::shared_ptr<time_point>{running.state, &running.state->request_arrival()}
+        : nullptr);
   return running.front = net::front_of(running.actor, running.traffic, running.limit);
 }
 
@@ -462,16 +471,19 @@ void host_actor::carry_out(const session::host_output::started& output) {
 }
 
 void host_actor::carry_out(const session::host_output::start_failed& output) {
+  starts_began_.erase({output.name.text(), output.grant.value});
   send(agent_, singleton_failed{output.name, output.grant, output.reason});
 }
 
 void host_actor::carry_out(const session::host_output::ended& output) {
+  starts_began_.erase({output.name.text(), output.grant.value});
   log_.info("singleton ended",
             {{"name", output.name.text()}, {"token", output.grant.value}, {"why", output.reason}});
   send(agent_, singleton_ended{output.name, output.grant, output.failed, output.reason});
 }
 
 void host_actor::carry_out(const session::host_output::backing_off& output) {
+  starts_began_.erase({output.name.text(), output.grant.value});
   send(agent_,
        singleton_backs_off{{{}, output.name, output.grant, true, output.failures, output.reason},
                            output.pause});

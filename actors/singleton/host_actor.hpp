@@ -102,7 +102,8 @@ using surveyed_atom = detail::atom<"pxSurveyed">;
 /// Starter -> host: the start_queue has singletons that are made.
 using made_atom = detail::atom<"pxMade">;
 
-[[nodiscard]] type_meters make_type_meters(const caf::actor_system& sys);
+[[nodiscard]] type_meters make_type_meters(const caf::actor_system& sys,
+                                           std::chrono::milliseconds slow_after = {});
 
 /// One per node; detached. It drives session::host, which decides what happens to this node's
 /// singletons: this actor only spawns, monitors, kills and sends.
@@ -139,6 +140,20 @@ protected:
 private:
   using clock = std::chrono::steady_clock;
 
+  /// How long an instance or a child has had work, and has given no sign of life.
+  struct silence {
+    /// The passes in a row that have found it so, and the first of them.
+    std::uint32_t passes = 0;
+    time_point since{};
+    /// The latest pass has found that it runs a handler.
+    bool in_handler = false;
+  };
+
+  struct busy_child {
+    std::shared_ptr<net::instance_traffic> traffic = std::make_shared<net::instance_traffic>();
+    silence silent{};
+  };
+
   struct instance {
     caf::strong_actor_ptr actor;
     std::set<std::string> interface;
@@ -159,10 +174,10 @@ private:
     /// The requests in `traffic` that `meter` has counted. A durable instance counts by itself.
     std::uint64_t collected = 0;
     activity_window::marks marks{};
-    /// The passes in a row that have found it with work, and without a sign of life, and the first
-    /// of them.
-    std::uint32_t silent_passes = 0;
-    time_point silent_since{};
+    silence silent{};
+    /// At any depth, as of the latest pass.
+    std::map<caf::actor_id, busy_child> busy_children{};
+    bool is_stalled = false;
   };
 
   struct first_call {
@@ -220,6 +235,10 @@ private:
   [[nodiscard]] std::string describe_hand_over(const instance& running, const term& name) const;
 
   // -- host_activity.cpp -------------------------------------------------------------------------
+  /// The start of a singleton is timed from the first of these calls until `count_initialized`.
+  void count_start_step(const term& name, token grant);
+  static void count_initialized(const instance& started);
+  void log_slow_requests();
   void count_start(instance& started, const std::string& type);
   static void count_end(instance& ended, bool passivated);
   /// Brings the meter up to date. Returns the instance's requests since its start.
@@ -231,8 +250,17 @@ private:
   // -- host_stalls.cpp ---------------------------------------------------------------------------
   /// Call it once in each pass.
   void look_for_stall(instance& running);
+  void look_at_children(instance& running) const;
+  /// `member` is the instance or one of its children, and has work.
+  void probe_member(const instance& running, const caf::strong_actor_ptr& member,
+                    net::instance_traffic& traffic, silence& silent) const;
+  /// Call it at the end of each pass.
+  void publish_stalls();
+  /// The member that is the likeliest cause among those that have been silent for so many passes.
+  [[nodiscard]] static std::optional<stalled_key> stall_of(const instance& running,
+                                                           std::uint32_t passes);
   /// Empty if it makes progress.
-  [[nodiscard]] static std::string describe_stall(const instance& running);
+  [[nodiscard]] std::string describe_stall(const instance& running) const;
   caf::result<std::string> diagnose(const term& name, token grant);
 
   // -- host_starts.cpp ---------------------------------------------------------------------------
@@ -276,6 +304,11 @@ private:
   std::optional<activity_window> activity_;
   /// Of the pass under way, by type.
   std::map<std::string, std::vector<stalled_key>> stalled_;
+  std::vector<local_actor_id> new_stalls_;
+  /// Some of the keys that the last pass has found stalled in a handler.
+  std::vector<std::string> blocking_keys_;
+  /// When the starts began that have no instance yet, by key and token.
+  std::map<std::pair<std::string, std::uint64_t>, time_point> starts_began_;
 
   std::shared_ptr<start_queue> starts_ = std::make_shared<start_queue>();
   net::log_limiter no_thread_;

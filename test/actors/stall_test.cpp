@@ -62,20 +62,63 @@ TEST_CASE_FIXTURE(stage,
        [&](self_ptr actor) { host.api.lock(actor, "door").await([](const paxtor::grant&) {}); });
   tell(locked, job);
   const gate busy;
+  const gate child_busy;
+  const auto parent = voter.api.name("parent", "puppet");
+  const auto child = child_of(parent);
+  child_busy.hold(child_of(child));
   const auto hung = voter.api.name("hung", "stalling");
   busy.hold(hung);
   REQUIRE(eventually([&] { return why("hung").find("does not return") != std::string::npos; }));
   tell(hung, job, 3);
 
-  REQUIRE(eventually([&] { return stalled().size() >= 2; }));
-  CHECK(stalled() == std::vector<std::string>{R"(singleton "hung")", R"(singleton "locked")"});
+  REQUIRE(eventually([&] { return stalled().size() >= 3; }));
+  CHECK(stalled()
+        == std::vector<std::string>{R"(singleton "hung")", R"(singleton "locked")",
+                                    R"(singleton "parent")"});
+  CHECK(why("parent").starts_with("a child that it has adopted has made no progress"));
   CHECK(why("hung").ends_with("messages that wait: at least 3"));
   CHECK(why("locked").ends_with(R"(it waits for the lock "door")"));
   busy.open();
+  child_busy.open();
   blocker.end();
   CHECK(eventually([&] { return stalled().empty() && jobs == 4; }));
   CHECK(why("hung").empty());
   host.api.leave(); // The backlog refers to variables of this test.
+}
+
+TEST_CASE_FIXTURE(stage, "stall: the handlers that block all threads come before their victims") {
+  std::vector<caf::actor> victims;
+  for (int i = 0; i < 12; ++i)
+    REQUIRE(ask(victims.emplace_back(voter.api.name(i, "puppet"))).ok());
+  // The host has two threads. Status lists ten keys, and these two have started last.
+  const auto plain = voter.api.name("plain", "puppet");
+  const auto durable = voter.api.name("durable", "stalling");
+  REQUIRE((ask(plain).ok() && ask(durable).ok()));
+  const gate first;
+  const gate second;
+  first.hold(plain);
+  second.hold(durable);
+  for (const auto& victim : victims)
+    tell(victim, job);
+
+  std::vector<std::string> lines;
+  REQUIRE(eventually([&] {
+    const auto report = paxtor::actors::ask_status(*voter.sys, voter.api, "", {patience, true});
+    REQUIRE(report);
+    lines = report->warnings;
+    std::erase_if(lines, [](const auto& line) { return !line.starts_with("singleton "); });
+    return lines.size() == 10;
+  }));
+  for (std::size_t i = 0; i < lines.size(); ++i) {
+    CHECK(lines[i].starts_with("singleton \"") == (i < 2));
+    CHECK(lines[i].ends_with("in a handler: see paxtor why") == (i < 2));
+  }
+  const caf::scoped_actor self{*voter.sys};
+  const auto why = wait<paxtor::lock_report>(voter.api.why(self, 0)).value.singleton;
+  CHECK(why.value().problem.find(R"(block a thread: "plain", "durable")") != std::string::npos);
+  first.open();
+  second.open();
+  CHECK(eventually([&] { return jobs == 12; }));
 }
 
 } // namespace stall_test

@@ -13,6 +13,7 @@
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/owners.hpp"
 #include "tools/cli/query.hpp"
+#include "tools/cli/slow_table.hpp"
 #include "tools/cli/stay.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/commands/commands.hpp"
@@ -120,6 +121,20 @@ std::size_t print_types(std::ostream& out, const actors::cluster_activity& activ
   return static_cast<std::size_t>(std::ranges::count(lines, '\n'));
 }
 
+/// Prints the `most` latest slow requests. Returns the number of lines.
+std::size_t print_slow(std::ostream& out, const actors::cluster_activity& activity,
+                       std::size_t most) {
+  const auto slow = slow_table(activity.slow, most);
+  if (slow.empty())
+    return 0;
+  slow.print(out);
+  const auto more = activity.slow.size() - slow.size();
+  if (more > 0)
+    out << "and " << more << " more: 'paxtor top --times 1 | less' has all\n";
+  out << '\n';
+  return slow.size() + (more > 0 ? 3 : 2);
+}
+
 void print(std::ostream& out, view now, const view& before, std::size_t rows) {
   const style look{STDOUT_FILENO};
   const auto seconds = std::max(std::chrono::duration<double>(now.at - before.at).count(), 1e-3);
@@ -139,6 +154,10 @@ void print(std::ostream& out, view now, const view& before, std::size_t rows) {
   }
   out << '\n';
   rows -= std::min(rows, print_types(out, now.activity, std::max<std::size_t>(3, rows / 4)));
+  if (height() == 0)
+    print_slow(out, now.activity, now.activity.slow.size());
+  else
+    rows -= std::min(rows, print_slow(out, now.activity, std::max<std::size_t>(3, rows / 4)));
   auto& nodes = now.members.members;
   std::stable_sort(nodes.begin(), nodes.end(), [](const node_report& x, const node_report& y) {
     return x.locks + x.waits + x.singletons > y.locks + y.waits + y.singletons;

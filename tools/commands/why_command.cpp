@@ -9,6 +9,7 @@
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/owners.hpp"
 #include "tools/cli/query.hpp"
+#include "tools/cli/slow_table.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/commands/commands.hpp"
 #include "tools/state/state_messages.hpp"
@@ -205,6 +206,25 @@ void print_senders(const std::string& name, const waiting_senders& senders) {
     std::cout << "  List all messages to it with: paxtor messages --to " << name << "\n";
 }
 
+/// Asks all hosts of the key's type, because a record stays on its host when the singleton moves.
+std::vector<actors::hosted_slow_request> find_slow(client& node, const lock_report& answer,
+                                                   std::chrono::milliseconds patience) {
+  auto type = answer.singleton ? answer.singleton->type : std::string{};
+  for (const auto& state : answer.saved)
+    if (state.kind == state_kind::singleton)
+      type = state.type;
+  if (type.empty())
+    return {};
+  auto hosts = ask_cluster<member_list>(node, patience, [&](caf::event_based_actor* self) {
+    return node.api().members(self, {.deadline = patience});
+  });
+  std::erase_if(hosts.members,
+                [&](const node_report& host) { return std::ranges::count(host.types, type) == 0; });
+  auto slow = actors::gather_activity(node.api(), hosts).slow;
+  std::erase_if(slow, [&](const auto& record) { return record.key != answer.key; });
+  return slow;
+}
+
 int run_why(const why_args& args, std::chrono::milliseconds patience) {
   const auto about = typed_key(args.key);
   const auto node = join_for_command(args.given, "why");
@@ -219,10 +239,13 @@ int run_why(const why_args& args, std::chrono::milliseconds patience) {
     // A reader may see no saved state, and a cluster below feature level 2 has no index.
     senders.is_complete = false;
   }
+  const auto slow = find_slow(*node, answer, patience);
   if (args.given.json) {
     nlohmann::json report = answer;
     for (const auto& [sender, count] : senders.counts)
       report["senders"].push_back({{"key", nlohmann::json::parse(sender)}, {"messages", count}});
+    if (!slow.empty())
+      report["slow_requests"] = slow;
     print_json(report);
     return exit_ok;
   }
@@ -256,6 +279,8 @@ int run_why(const why_args& args, std::chrono::milliseconds patience) {
                 << ".\n";
     print_saved(state);
   }
+  if (!slow.empty())
+    slow_table(slow, most_shown).print(std::cout << "Its latest slow requests:\n");
   flush_output();
   return exit_ok;
 }

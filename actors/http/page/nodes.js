@@ -7,6 +7,7 @@ import {
   count,
   duration,
   inGoodOrder,
+  isMadeUp,
   lockAmounts,
   nodeEnding,
   plural,
@@ -82,7 +83,10 @@ function stalls(stalled) {
   return [
     stalled
       .slice(0, mostFailingNamed)
-      .map(({key, seconds}, at) => [keyLink(key, `stalled/${at}`), ` is stalled for ${seconds} s. `]),
+      .map(({key, seconds, in_handler: inHandler, in_child: inChild}, at) => [
+        keyLink(key, `stalled/${at}`),
+        ` is stalled for ${seconds} s${inHandler ? ' in a handler' : ''}${inChild ? ' in a child' : ''}. `,
+      ]),
     stalled.length > mostFailingNamed && 'More keys are stalled. ',
   ];
 }
@@ -364,8 +368,8 @@ function toggle() {
 }
 
 /// The others are commands like `paxtor lock`, often many, and each is seen beside its lock.
-const matters = one =>
-  one.votes || one.standby || !one.alive || one.silent > worrying || Boolean(one.address);
+export const matters = one =>
+  one.votes || one.standby || !one.alive || one.silent > worrying || Boolean(one.address) || !isMadeUp(one.name);
 
 function rest(hidden, members) {
   if (!all && hidden.length === 0) return null;

@@ -2,7 +2,8 @@
 
 import {d3, drawCharts} from './chart.js';
 import {el, fact, fill, find, meter, openSheet, sheetHeader, table} from './dom.js';
-import {busiestTable, errorRate, onTypes, typeByName} from './types.js';
+import {slowSection} from './slow.js';
+import {busiestTable, errorRate, onTypes, slowRequests, typeByName} from './types.js';
 import {byteSize, count, decoded, duration, measure} from './words.js';
 
 const sheet = find('#type');
@@ -111,6 +112,7 @@ function show() {
       el('section', null, el('h3', null, 'Busiest keys'), busiestTable(type.busiest, 'hot', false)),
     facts(type, known.windowSeconds),
     hosts(type),
+    slowSection(slowRequests().filter(record => record.type === name), 'slow-type'),
   );
 }
 

@@ -4,10 +4,12 @@
 import {get} from './api.js';
 import {el, fill, find, keyLink, meter, occupy, table, typeLink} from './dom.js';
 import {showActivity} from './nodes.js';
+import {slowTable} from './slow.js';
 import {count, duration, jsonText, measure, percent, plural} from './words.js';
 
 const kept = 10 * 60 * 1000; // ms
 const busiestShown = 6;
+const slowShown = 6;
 
 const orders = {
   'By name': () => 0,
@@ -51,9 +53,15 @@ export function failingTypes({types, window_seconds: seconds}) {
     }));
 }
 
-/// The keys that make no progress, the longest stall first: [{key, node, seconds}].
+/// The keys that make no progress, causes before their victims:
+/// [{key, node, seconds, in_handler, in_child}].
 export const stalledKeys = ({types}) =>
-  types.flatMap(type => type.stalled ?? []).sort((a, b) => b.seconds - a.seconds);
+  types
+    .flatMap(type => type.stalled ?? [])
+    .sort((a, b) => b.in_handler - a.in_handler || b.in_child - a.in_child || b.seconds - a.seconds);
+
+/// The records of all hosts, the latest first.
+export const slowRequests = () => latest?.slow_requests ?? [];
 
 /// The running singletons of all types, for each host that has answered.
 export function runningByHost({hosts, types}) {
@@ -265,6 +273,18 @@ function showBusiest() {
   );
 }
 
+function showSlow() {
+  const records = slowRequests();
+  occupy('slow', records.length > 0);
+  fill(
+    find('#slow-body'),
+    records.length > 0
+      ? slowTable(records.slice(0, slowShown), 'slow')
+      : el('p', {class: 'empty'}, 'No host has a record of a slow request.'),
+    records.length > slowShown && el('p', {class: 'hint'}, 'Click a type or a key for earlier ones.'),
+  );
+}
+
 export async function refreshTypes() {
   try {
     latest = await get('types');
@@ -279,6 +299,7 @@ export async function refreshTypes() {
   while (samples[0].at < at - kept) samples.shift();
   showTypes();
   showBusiest();
+  showSlow();
   showActivity({failing: failingTypes(latest), stalled: stalledKeys(latest), running: runningByHost(latest)});
   listener();
 }

@@ -15,7 +15,8 @@ import {
   since,
   typeLink,
 } from './dom.js';
-import {typeByName} from './types.js';
+import {slowSection} from './slow.js';
+import {slowRequests, typeByName} from './types.js';
 import {valueView} from './value.js';
 import {
   alarmText,
@@ -340,6 +341,7 @@ function show(why, told, asked) {
       why.shared_by ? sharedHolders(why) : why.holder && holderFacts(why.holder),
       queue(why),
       singleton(why.singleton),
+      slowSection(slowRequests().filter(({key}) => keyWord(key) === keyWord(why.key)), 'slow-key'),
     ),
     el('div', null, why.saved.map(savedState)),
     history(told),

@@ -172,6 +172,11 @@ public:
   /// saved. It runs at most once: not at all if the actor ends before.
   void after_save(std::function<void()> action);
 
+  /// Sets handlers for the messages that the behavior takes neither with nor without their
+  /// idempotency key. They get the message without it. Put the catch-all of CAF 1.x here,
+  /// `[](const caf::message&) {}`: in the behavior, it takes such messages from their handlers.
+  void set_fallback(caf::behavior handlers);
+
   /// Sets the handler of the alarm. It gets the time that the alarm was set to. The alarm is unset
   /// by the same save that has the handler's changes. So those happen exactly once, although the
   /// handler may run again after a crash. If it throws, its changes of the state are undone, and it

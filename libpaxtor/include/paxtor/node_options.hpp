@@ -139,6 +139,9 @@ struct node_options {
   /// The release whose behavior this program expects where releases differ, such as "0.4.0".
   /// Empty: the version that it asks for in CMake's `find_package`, or else this release.
   std::string written_for{};
+  /// A request that takes this long on this host is logged, and shown by `paxtor top`, `paxtor why`
+  /// and the dashboard. Zero: none is.
+  std::chrono::milliseconds slow_request{1000};
 
   bool operator==(const node_options&) const = default;
 };

@@ -86,7 +86,8 @@ bool instance_traffic::is_active(const caf::strong_actor_ptr& instance) {
          || !waits_for_message(instance);
 }
 
-void instance_traffic::probe(const caf::strong_actor_ptr& instance) {
+void instance_traffic::probe(const caf::strong_actor_ptr& instance,
+                             const std::function<void(bool)>& on_mark) {
   auto* actor = dynamic_cast<caf::scheduled_actor*>(instance->get());
   if (actor == nullptr)
     return;
@@ -97,7 +98,13 @@ void instance_traffic::probe(const caf::strong_actor_ptr& instance) {
     // The first overtakes a backlog. But CAF 0.17 leaves it aside once an `.await` has skipped it.
     for (const auto priority : {caf::message_priority::high, caf::message_priority::normal})
       put_mark(
-        *actor, [self] { self->flags_ &= ~counting; }, priority);
+        *actor,
+        [self, on_mark, priority] {
+          self->flags_ &= ~counting;
+          if (on_mark)
+            on_mark(priority == caf::message_priority::normal);
+        },
+        priority);
   } else if (!is_looking_.exchange(true)) {
     look_past_await(instance, [self](caf::scheduled_actor& inside) {
       const auto& awaited = inside.*&response_access::awaited_responses_;

@@ -83,8 +83,10 @@ public:
 
   /// Asks an event-based instance for a sign of life. `is_probing` until it gets to its next
   /// message, or awaits another reply. Messages are counted only meanwhile. Call it again while
-  /// that lasts.
-  void probe(const caf::strong_actor_ptr& instance);
+  /// that lasts. If this call begins a probe, the instance calls `on_mark` ahead of its backlog,
+  /// and again behind it.
+  void probe(const caf::strong_actor_ptr& instance,
+             const std::function<void(bool is_behind_backlog)>& on_mark = {});
   [[nodiscard]] bool is_probing() const {
     return (flags_ & counting) != 0;
   }

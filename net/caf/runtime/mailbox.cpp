@@ -28,6 +28,10 @@ namespace paxtor::net {
 
 void let_urgent_messages_overtake(caf::actor_system_config& /*cfg*/) {}
 
+bool runs_handler(caf::abstract_actor& /*actor*/) {
+  return false;
+}
+
 // An urgent message would not do: once `.await` has skipped it, it waits for the next urgent one.
 // CAF puts the cache of skipped messages in front of the others after each handler.
 void handle_next(caf::scheduled_actor& self, caf::message message) {
@@ -75,6 +79,7 @@ public:
       (void)size();
     for (;;) {
       auto next = default_mailbox::pop_front();
+      is_in_turn_.store(next != nullptr, std::memory_order_relaxed);
       if (!has_filter_ || filter_->lets_pass(next.get()))
         return next;
     }
@@ -91,11 +96,14 @@ public:
     has_filter_ = true;
   }
 
+  [[nodiscard]] bool is_in_turn() const { return is_in_turn_.load(std::memory_order_relaxed); }
+
 private:
   const caf::actor_control_block* owner_;
   std::unique_ptr<mailbox_filter> filter_;
   std::atomic<bool> has_filter_ = false;
   std::atomic<bool> urgent_arrived_ = false;
+  std::atomic<bool> is_in_turn_ = false;
 };
 
 /// The actor owns the mailbox that it gets.
@@ -120,6 +128,13 @@ void handle_next(caf::scheduled_actor& self, caf::message message) {
   self.enqueue(
     make_element(nullptr, caf::make_message_id(caf::message_priority::high), std::move(message)),
     self.context());
+}
+
+bool runs_handler(caf::abstract_actor& actor) {
+  auto* scheduled = dynamic_cast<caf::scheduled_actor*>(&actor);
+  const auto* mailbox =
+    scheduled != nullptr ? dynamic_cast<overtaking_mailbox*>(&scheduled->mailbox()) : nullptr;
+  return mailbox != nullptr && mailbox->is_in_turn();
 }
 
 const caf::mailbox_element* last_skipped_by(caf::scheduled_actor& actor) {

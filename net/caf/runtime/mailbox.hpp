@@ -17,6 +17,11 @@ void let_urgent_messages_overtake(caf::actor_system_config& cfg);
 /// REQUIRES: another message of normal priority follows.
 void handle_next(caf::scheduled_actor& self, caf::message message);
 
+/// True from when an event-based actor takes a message until it finds its mailbox empty. So it is
+/// false for one that a message has woken, and that waits for a thread. With CAF 0.17 it is always
+/// false. Any thread may call it.
+[[nodiscard]] bool runs_handler(caf::abstract_actor& actor);
+
 #if CAF_VERSION_MAJOR >= 1
 /// Null if the actor has put no message aside. Only its own thread may call it.
 [[nodiscard]] const caf::mailbox_element* last_skipped_by(caf::scheduled_actor& actor);

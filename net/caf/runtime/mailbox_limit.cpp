@@ -63,6 +63,8 @@ struct mailbox_limit::state final : backlog {
   std::atomic<std::uint64_t> request_bytes = 0;
   std::atomic<std::uint64_t> lost = 0;
   std::atomic<bool> has_reported = false;
+  std::atomic<bool> is_in_turn = false;
+  std::shared_ptr<time_point> request_arrival;
   /// Only the actor's thread uses it.
   session::late_calls late;
 };
@@ -73,7 +75,8 @@ public:
   ticket(state& limit, const caf::mailbox_element& message, const arrival& known)
       : share_(&limit, waiting_message_bytes + known.bytes),
         deadline_(known.deadline),
-        arrived_(has_deadline() ? deadline_now() : time_point{}),
+        arrived_(has_deadline() || (limit.request_arrival && wants_answer(message)) ? deadline_now()
+                                                                                    : time_point{}),
         is_request_(wants_answer(message)) {
     if (is_request_)
       limit.request_bytes.fetch_add(share_.bytes(), std::memory_order_relaxed);
@@ -99,6 +102,8 @@ public:
       refuse(call, caf_version < 10000 ? why : corrected_reply(why), nullptr);
       return true;
     }
+    if (const auto& noted = limit().request_arrival)
+      *noted = arrived_;
     if (!has_deadline() || limit().late.may_begin(deadline_now(), arrived_, deadline_))
       return false;
     // Without a context, because this worker stays busy with the backlog.
@@ -135,13 +140,15 @@ public:
              && (next == nullptr || actor->current_mailbox_element() != this);
     };
     auto& limit = ticket_.limit();
+    if (next == this)
+      limit.is_in_turn.store(false, std::memory_order_relaxed);
     if (!ticket_.is_request() && (is_dropped_by(limit.actor) || is_dropped_by(limit.blocking))
         && (content_->empty() || is_lost_silently(*inner_)))
       limit.count_lost(1);
   }
 
   caf::type_erased_tuple& content() override {
-    if (ticket_.is_request())
+    if (next != this)
       check_turn();
     return *content_;
   }
@@ -166,7 +173,10 @@ private:
 
   /// Not inlined, because CAF calls `content` several times for each message.
   [[gnu::noinline]] void check_turn() {
-    if (!turn_begins() || !ticket_.refuse_if_late(*this))
+    if (!turn_begins())
+      return;
+    ticket_.limit().is_in_turn.store(true, std::memory_order_relaxed);
+    if (!ticket_.refuse_if_late(*this))
       return;
     // An event-based actor drops a stale timeout without calling any handler.
     mid = caf::make_message_id();
@@ -284,9 +294,11 @@ private:
 #endif
 
 mailbox_limit::mailbox_limit(const caf::strong_actor_ptr& instance, std::string key,
-                             std::shared_ptr<const mailbox_settings> settings)
+                             std::shared_ptr<const mailbox_settings> settings,
+                             std::shared_ptr<time_point> request_arrival)
     : state_(new state{std::move(key), std::move(settings)}) {
   auto& limit = state::of(state_);
+  limit.request_arrival = std::move(request_arrival);
   limit.actor = dynamic_cast<caf::scheduled_actor*>(instance->get());
 #if CAF_VERSION_MAJOR < 1
   limit.blocking = dynamic_cast<caf::blocking_actor*>(instance->get());
@@ -313,6 +325,10 @@ bool mailbox_limit::admit(caf::mailbox_element_ptr& message, const arrival& know
     limit.elements->add(*message, known);
 #endif
   return true;
+}
+
+bool mailbox_limit::is_in_turn() const {
+  return state::of(state_).is_in_turn.load(std::memory_order_relaxed);
 }
 
 std::uint64_t mailbox_limit::report_lost() {

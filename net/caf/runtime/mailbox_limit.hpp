@@ -33,8 +33,11 @@ struct arrival {
 /// while `.await` or `skip` puts it aside. Any thread may call it, while it keeps the actor alive.
 class mailbox_limit {
 public:
+  /// If `request_arrival` is set, the instance finds there when its current request was admitted.
+  /// That costs a reading of the clock for each request.
   mailbox_limit(const caf::strong_actor_ptr& instance, std::string key,
-                std::shared_ptr<const mailbox_settings> settings);
+                std::shared_ptr<const mailbox_settings> settings,
+                std::shared_ptr<time_point> request_arrival = nullptr);
 
   /// True: enqueue `message`, which may be a new element now. False: it is refused, and its sender
   /// or the log has been told. It runs no code of the user.
@@ -43,6 +46,9 @@ public:
 
   /// True if a counted message is not handled yet, also one that the instance has skipped.
   [[nodiscard]] bool has_unhandled() const { return state_.get()->bytes() > 0; }
+
+  /// With CAF 0.17, true while the instance handles a counted message. It adds to `runs_handler`.
+  [[nodiscard]] bool is_in_turn() const;
 
   /// Call it when the instance has ended. Reports the one-way messages that have ended with it as
   /// dropped, and returns their number. Those that come later are reported at once.

@@ -38,10 +38,11 @@ const {scaleTop} = await load('chart.js');
 const {layout} = await load('graph.js');
 const {parseMetrics, quantile, rate, total} = await load('metrics.js');
 const {ordered} = await load('locks.js');
-const {clockWarning, dataDirWarning, rows, singletonsOn} = await load('nodes.js');
+const {clockWarning, dataDirWarning, matters, rows, singletonsOn} = await load('nodes.js');
 const {Moves, byNode} = await load('singletons.js');
 const {SizeScan} = await load('states.js');
-const {busiestKeys, failingTypes, runningByHost, slowest} = await load('types.js');
+const {busiestKeys, failingTypes, runningByHost, slowest, stalledKeys} = await load('types.js');
+const {timeParts} = await load('slow.js');
 const {keyWarnings} = await load('warnings.js');
 const {EventParser} = await load('stream.js');
 const {isPassing, mark, sentence, spoken, summary} = await load('words.js');
@@ -461,6 +462,25 @@ test('each warning about singletons and saved state names its key', () => {
     'Near the size limit: a, b, c and 6 more.',
     'No host reads the saved schema: u.',
   ]);
+});
+
+test('a program that does not listen is a node, and no command', () => {
+  const members = ['gateway-1', 'web7-4711', 'lock-db1-5694-ea347e'].map(node => ({node, open: true}));
+  const shown = rows({members, voters: [], standbys: []}).filter(matters);
+  assert.deepEqual(shown.map(({name}) => name), ['gateway-1', 'web7-4711']);
+});
+
+test('a stalled handler comes before the keys that have waited longer', () => {
+  const type = (key, seconds, blocks) => ({stalled: [{key, seconds, in_handler: blocks, in_child: false}]});
+  const types = [type('victim', 30, false), type('blocker', 12, true), type('first victim', 40, false)];
+  assert.deepEqual(stalledKeys({types}).map(({key}) => key), ['blocker', 'first victim', 'victim']);
+});
+
+test('a slow request names its largest part first', () => {
+  assert.equal(
+    timeParts({start_ms: 0, mailbox_ms: 20, handler_ms: 900, save_ms: 300}),
+    'handler 900 ms, save 300 ms, mailbox 20 ms',
+  );
 });
 
 test('the slowest type and the busiest keys are those of all types', () => {

@@ -75,6 +75,7 @@ node_options unusual() {
   x.drain_on_sigterm = 25s;
   x.handle_buffer = "3MiB";
   x.move_timeout = 2min;
+  x.slow_request = 250ms;
   x.min_ttl = 1s;
   x.max_ttl = 45s;
   return x;
@@ -99,6 +100,7 @@ const std::map<std::string_view, std::vector<std::string>> wrong{
   {"labels", {"fast", "a=1,a=2", "a =1", "a=" + std::string(1100, 'x'), "paxtor.votes=no"}},
   {"capacity", {"-1", "many", "18446744073709551616"}},
   {"handle_buffer", {"much", "off", "1KiB", "5GiB"}},
+  {"slow_request", {"25h", "-1s", "soon"}},
   {"move_timeout", {"99ms", "25h", "soon"}},
   {"ttl", {"299ms", "61s", "soon"}},
   {"min_ttl", {"-1s", "61s", "soon"}},

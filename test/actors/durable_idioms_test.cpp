@@ -1,0 +1,151 @@
+// A durable singleton's fallback, and the callbacks of CAF 1.x in it.
+
+#include <stdexcept>
+#include <string>
+
+#include <paxtor/durable.hpp>
+
+#include "test/actors/nodes.hpp"
+#include "test/actors/puppet.hpp"
+
+#if CAF_VERSION_MAJOR >= 1
+#include <caf/scheduled_actor/flow.hpp>
+#endif
+
+namespace durable_idioms_test {
+
+using namespace test;
+using namespace test::puppets;
+
+namespace {
+
+using sum_ptr = paxtor::durable<int>*;
+
+caf::behavior sum(sum_ptr self) {
+  const caf::message_handler handlers{
+    [self](int number) { run_step(self, number); },
+    [self](caf::get_atom, int number) { return run_step(self, number), true; },
+    [self](caf::add_atom) { self->edit() += 1; },
+    [self](const paxtor::once&, caf::put_atom) { self->edit() += 10; },
+    [](const paxtor::once&, caf::ok_atom) {},
+  };
+#if CAF_VERSION_MAJOR >= 1
+  if (self->key().as<std::string>() == "catch-all")
+    return handlers.or_else([self](const caf::message& other) {
+      if (!other.match_element<paxtor::once>(0))
+        self->edit() += 1000;
+    });
+  self->set_fallback([self](const caf::message& unknown) {
+    self->edit() += 100 * static_cast<int>(unknown.size());
+  });
+#else
+  self->set_fallback({[self](caf::sub_atom) { self->edit() += 100; }, [](caf::put_atom) {}});
+#endif
+  return handlers;
+}
+
+[[maybe_unused]] const bool types_known = [] {
+  more_types().push_back([](caf::actor_system_config& cfg) {
+    paxtor::add_durable_type(cfg, "idiom-sum", sum, {.transactional = true});
+  });
+  return true;
+}();
+
+struct sum_stage : stage {
+  caf::actor target = voter.api.name("sum", "idiom-sum");
+  caf::scoped_actor caller{*voter.sys};
+
+  bool run(const std::function<void(sum_ptr)>& code) const {
+    return ask(target, [&](self_ptr self) { code(dynamic_cast<sum_ptr>(self)); }).ok();
+  }
+  [[nodiscard]] int value() const {
+    int seen = 0;
+    REQUIRE(run([&](sum_ptr self) { seen = self->state(); }));
+    return seen;
+  }
+  void ask_once(auto verb) {
+    voter.api.request_once(caller, target, patience, verb)
+      .receive([] {}, [](const caf::error& error) { FAIL(paxtor::describe(error)); });
+  }
+  paxtor::handler_failures failures_of(const char* key) {
+    const auto why = wait<paxtor::lock_report>(voter.api.why(caller, key)).value;
+    return why.singleton.value_or(paxtor::singleton_report{})
+      .failures.value_or(paxtor::singleton_failures{})
+      .handlers.value_or(paxtor::handler_failures{});
+  }
+};
+
+} // namespace
+
+TEST_CASE_FIXTURE(sum_stage, "durable idioms: the fallback gets only what no handler takes") {
+  ask_once(caf::ok_atom_v);
+  ask_once(caf::add_atom_v);
+  ask_once(caf::put_atom_v);
+  ask_once(caf::sub_atom_v);
+  caf::anon_send(target, caf::sub_atom_v);
+  CHECK(eventually([&] { return value() == 211; }));
+  tell(voter.api.name("sender", "idiom-sum"), [&](self_ptr self) {
+    auto& sender = dynamic_cast<paxtor::durable<int>&>(*self);
+    const auto receiver = host.api.name("sum", "idiom-sum");
+    sender.send_durably(receiver, caf::add_atom_v);
+    sender.send_durably(receiver, caf::put_atom_v);
+    sender.send_durably(receiver, caf::sub_atom_v);
+  });
+  CHECK(eventually([&] { return value() == 322; }));
+  CHECK(failures_of("sum").count == 0);
+}
+
+#if CAF_VERSION_MAJOR >= 1
+
+TEST_CASE_FIXTURE(sum_stage, "durable idioms: a catch-all in the behavior is reported once") {
+  target = voter.api.name("catch-all", "idiom-sum");
+  ask_once(caf::add_atom_v);
+  ask_once(caf::add_atom_v);
+  CHECK(value() == 0); // The probe's change is undone.
+  REQUIRE(eventually([&] { return failures_of("catch-all").count == 1; }));
+  CHECK(failures_of("catch-all").last.find("move it to self->set_fallback") != std::string::npos);
+}
+
+TEST_CASE_FIXTURE(sum_stage, "durable idioms: the changes of CAF's callbacks are saved") {
+  REQUIRE(run([](sum_ptr self) {
+    self->make_observable().iota(1).take(3).for_each([self](int) { ++self->edit(); });
+    self->run_delayed(1ms, [self] { self->edit() += 10; });
+    self->monitor(self->spawn([] {}), [self](const caf::error&) { self->edit() += 100; });
+    self->set_idle_handler(1ms, caf::weak_ref, caf::once, [self] { self->edit() += 1000; });
+  }));
+  // From the voters, so that no message causes the save.
+  CHECK(eventually([&] {
+    const auto saved = wait<paxtor::state_list>(
+      voter.api.list_states(caller, paxtor::state_kind::singleton, {.values = true}));
+    return !saved.value.states.empty() && nlohmann::json(saved.value.states[0])["value"] == 1113;
+  }));
+}
+
+TEST_CASE_FIXTURE(sum_stage, "durable idioms: after_save ties a flow or a callback to a handler") {
+  const auto start_flow = [](sum_ptr self) {
+    self->after_save([self] { // The flow does not start if this handler is undone.
+      self->make_observable().iota(1).take(3).for_each([self](int) { ++self->edit(); });
+    });
+  };
+  CHECK_FALSE(run([&](sum_ptr self) {
+    start_flow(self);
+    throw std::runtime_error{"on purpose"};
+  }));
+  CHECK(value() == 0);
+  REQUIRE(run(start_flow));
+  CHECK(eventually([&] { return value() == 3; }));
+
+  REQUIRE(run([](sum_ptr self) {
+    const auto may_throw = [self] {
+      self->edit() += 10;
+      throw std::runtime_error{"on purpose"};
+    };
+    self->run_delayed(10ms, [=] { self->after_save(may_throw); });
+  }));
+  CHECK(eventually([&] { return failures_of("sum").count == 2; }));
+  CHECK(value() == 3);
+}
+
+#endif
+
+} // namespace durable_idioms_test

@@ -1,0 +1,185 @@
+// The records of slow requests: their bounds, and where they say that the time has gone.
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include <paxtor/durable.hpp>
+
+#include "actors/durable/request_timer.hpp"
+#include "actors/node/cluster_activity.hpp"
+#include "net/caf/runtime/instance_traffic.hpp"
+#include "test/actors/logged_by.hpp"
+#include "test/actors/nodes.hpp"
+#include "test/actors/puppet.hpp"
+
+namespace slow_request_test {
+
+using namespace test;
+using namespace test::puppets;
+using paxtor::actors::slow_log;
+using paxtor::actors::slow_request;
+
+namespace {
+
+using durable_int = paxtor::durable<int>;
+
+/// Above the default threshold. The tests check only lower bounds.
+void nap(self_ptr) {
+  std::this_thread::sleep_for(1100ms);
+}
+
+[[maybe_unused]] const bool types_known = [] {
+  more_types().push_back([](caf::actor_system_config& cfg) {
+    paxtor::add_durable_type(cfg, "timed", [](durable_int* self) {
+      if (self->key().as<std::string>() == "start")
+        nap(self);
+      self->on_alarm([self](paxtor::wall_time) { nap(self); });
+      return puppet(self);
+    });
+  });
+  return true;
+}();
+
+struct timed_stage : stage {
+  /// Waits for a record of this key that has a second in this part.
+  slow_request record_of(const char* key, std::uint64_t slow_request::*part) {
+    const caf::scoped_actor self{*voter.sys};
+    const auto members = wait<paxtor::member_list>(voter.api.members(self)).value;
+    slow_request found;
+    CAPTURE(key);
+    REQUIRE(eventually([&] {
+      for (const slow_request& slow : paxtor::actors::gather_activity(voter.api, members).slow)
+        if (found.key.empty() && slow.key == paxtor::key{key}.text() && slow.*part >= 1000)
+          found = slow;
+      return !found.key.empty();
+    }));
+    return found;
+  }
+};
+
+} // namespace
+
+TEST_CASE("slow log: a period keeps one record for each of its worst keys, and counts the rest") {
+  slow_log records;
+  records.add({.key = "cause", .mailbox_ms = 8000});
+  records.add({.key = "cause", .handler_ms = 1000, .at_ms = 1});
+  records.add({.key = "cause", .mailbox_ms = 9000});
+  for (std::uint64_t i = 0; i < 100; ++i)
+    records.add({.key = std::to_string(i), .mailbox_ms = 2000 + i, .at_ms = 2 + i});
+  const auto period = records.end_period(1000);
+  REQUIRE(period.records.size() == slow_log::max_per_period);
+  CHECK(period.records[0].handler_ms == 1000);
+  CHECK(period.records[0].count == 3);
+  CHECK(period.records[1].key == "96");
+  CHECK(period.left_out == 96);
+  CHECK(records.end_period(2000).records.empty());
+}
+
+TEST_CASE("slow log: a cause outlasts a flood of waits, but not a day") {
+  slow_log records;
+  const auto keep = [&](slow_request record) {
+    records.add(std::move(record));
+    records.end_period(0);
+  };
+  keep({.key = "other", .save_ms = 1000});
+  keep({.key = "cause", .handler_ms = 3000});
+  for (int i = 0; i < 200; ++i)
+    keep({.key = "cause", .mailbox_ms = 5000});
+  CHECK(records.kept().size() == 1 + slow_log::max_per_key);
+  CHECK(records.kept().front().key == "other");
+  for (int i = 0; i < 200; ++i)
+    keep({.key = std::to_string(i), .save_ms = 5000});
+  records.end_period(slow_log::kept_for_ms - 1);
+  REQUIRE(records.kept().size() == slow_log::max_kept);
+  CHECK(records.kept().front().handler_ms == 3000);
+  CHECK(records.kept().back().key == "199");
+  records.end_period(slow_log::kept_for_ms);
+  CHECK(records.kept().empty());
+}
+
+TEST_CASE("slow log: the threshold is for the sum of the parts, and zero turns it off") {
+  const paxtor::actors::type_meter meter{"t", true, 10ms};
+  CHECK(meter.is_slow({1ms, 2ms, 3ms, 4ms}));
+  CHECK_FALSE(meter.is_slow({1ms, 2ms, 3ms, 3ms}));
+  CHECK_FALSE(paxtor::actors::type_meter{"t", true, 0ms}.is_slow({.handler = 1h}));
+}
+
+TEST_CASE("slow log: a start counts only for a first request that follows it at once") {
+  const paxtor::actors::request_timer::moment zero{};
+  paxtor::actors::request_timer timer;
+  const auto times_of = [&](std::chrono::milliseconds arrival) {
+    timer.begin(zero + arrival + 20ms, zero + arrival, {});
+    return timer.end_handler(zero + arrival + 50ms).value().times;
+  };
+  timer.on_started(zero, zero + 700ms);
+  const auto first = times_of(710ms);
+  CHECK((first.start == 700ms && first.mailbox == 20ms && first.handler == 30ms));
+  CHECK_FALSE(timer.end_handler(zero + 1s));
+  CHECK(times_of(800ms).start.count() == 0);
+  timer.on_started(zero, zero + 700ms);
+  CHECK(times_of(5s).start.count() == 0);
+}
+
+TEST_CASE_FIXTURE(timed_stage, "slow request: a durable singleton says where the time has gone") {
+  const auto named = [&](const char* key) { return host.api.name(key, "timed"); };
+  const auto logged = logged_by([&] {
+    REQUIRE(ask(voter.api.name("handler", "timed"), nap).ok());
+    CHECK(record_of("handler", &slow_request::handler_ms).message
+          == (paxtor::net::caf_version < 10000 ? "(get, i32)" : "(caf::get_atom, int32_t)"));
+  });
+  CHECK(logged.find("a request was slow") != std::string::npos);
+
+  REQUIRE(ask(named("start")).ok());
+  record_of("start", &slow_request::start_ms);
+
+  tell(named("alarm"), [](self_ptr actor) {
+    auto& durable = dynamic_cast<durable_int&>(*actor);
+    durable.set_alarm(durable.now());
+  });
+  CHECK(record_of("alarm", &slow_request::handler_ms).message == "an alarm");
+
+  // An await holds back the save and the mailbox, without being a slow handler.
+  const auto helper = host.sys->spawn<caf::detached>(puppet);
+  const auto await_step = [&](self_ptr actor, step run) {
+    actor->request(helper, caf::infinite, caf::get_atom_v, message_for(std::move(run)))
+      .await([](bool) {});
+  };
+  const auto edit = [&](self_ptr actor) {
+    ++dynamic_cast<durable_int&>(*actor).edit();
+    await_step(actor, [instance = caf::strong_actor_ptr{actor->ctrl()}](self_ptr napper) {
+      if (eventually([&] { return paxtor::net::waits_for_message(instance); }))
+        nap(napper);
+    });
+  };
+  REQUIRE(ask(named("save"), edit).ok());
+  record_of("save", &slow_request::save_ms);
+
+  const gate busy;
+  const auto waiting = named("mailbox");
+  REQUIRE(ask(waiting, [&](self_ptr actor) { await_step(actor, busy.wait()); }).ok());
+  const caf::scoped_actor self{*host.sys};
+  auto request = self->request(waiting, patience, caf::get_atom_v, message_for({}));
+  nap(nullptr);
+  busy.open();
+  REQUIRE(answer_of<bool>(request).ok());
+  record_of("mailbox", &slow_request::mailbox_ms);
+
+  drain();
+  record_of("handler", &slow_request::handler_ms);
+}
+
+TEST_CASE_FIXTURE(timed_stage, "slow request: a plain singleton is sampled") {
+  const gate busy;
+  const auto plain = voter.api.name("plain", "puppet");
+  busy.hold(plain);
+  const caf::scoped_actor self{*voter.sys};
+  REQUIRE(eventually([&] {
+    const auto why = wait<paxtor::lock_report>(voter.api.why(self, "plain")).value.singleton;
+    return why && !why->problem.empty();
+  }));
+  busy.open();
+  CHECK(record_of("plain", &slow_request::handler_ms).message == "a sample");
+}
+
+} // namespace slow_request_test
