@@ -21,6 +21,9 @@ foreach(name IN ITEMS quickstart counter tickets carts supervisor pool election 
 endforeach()
 if(CAF_VERSION VERSION_GREATER_EQUAL 1)
   paxtor_example(service_caf1)
+  if(TARGET CAF::net)
+    paxtor_example(auction_caf1 CAF::net)
+  endif()
   if(PAXTOR_BUILD_TESTS)
     # Users copy these first.
     set_source_files_properties(counter.cpp service_caf1.cpp PROPERTIES COMPILE_OPTIONS -Werror=deprecated-declarations)

@@ -7,10 +7,10 @@
 #include <cstdint>
 #include <iostream>
 #include <memory>
-#include <set>
 #include <string>
 
 #include <caf/all.hpp>
+#include <paxtor/subscription.hpp>
 #include <paxtor/testing.hpp>
 
 using namespace std::chrono_literals;
@@ -42,13 +42,10 @@ caf::behavior supervisor(caf::event_based_actor* self) {
   const auto worker = self->spawn<caf::linked>(poller, caf::actor{self});
   paxtor::adopt(self, worker); // It ends with self, and before the next instance starts.
   self->send(worker, caf::tick_atom_v);
-  const auto subscribers = std::make_shared<std::set<caf::actor>>();
+  const auto readers = std::make_shared<paxtor::subscribers>();
   return {
-    [subscribers](caf::subscribe_atom, const caf::actor& reader) { subscribers->insert(reader); },
-    [self, subscribers](caf::put_atom, std::uint64_t reading) {
-      for (const auto& reader : *subscribers)
-        self->send(reader, reading);
-    },
+    [readers](caf::subscribe_atom, const caf::actor& reader) { readers->add(reader); },
+    [readers](caf::put_atom, std::uint64_t reading) { readers->publish(reading); },
   };
 }
 
@@ -57,22 +54,8 @@ std::atomic<std::uint64_t> last_reading = 0;
 caf::behavior subscriber(caf::event_based_actor* self) {
   const auto cluster = paxtor::cluster::of(self->system());
   const auto meter = cluster.name("meter", "supervisor", {}, {.restart_on_failure = true});
-  const auto subscribe = [=] {
-    cluster.whereis(self, meter, 30s)
-      .then(
-        [self](const paxtor::instance_whereabouts& at) {
-          self->monitor(at.instance);
-          self->send(at.instance, caf::subscribe_atom_v, caf::actor{self});
-        },
-        [self](const caf::error&) { self->delayed_send(self, 1s, caf::tick_atom_v); });
-  };
-  // The next instance does not know this subscriber.
-  self->set_down_handler([subscribe](const caf::down_msg&) { subscribe(); });
-  subscribe();
-  return {
-    [subscribe](caf::tick_atom) { subscribe(); },
-    [](std::uint64_t reading) { last_reading = reading; },
-  };
+  paxtor::subscribe(self, meter); // It subscribes again at each new instance.
+  return {[](std::uint64_t reading) { last_reading = reading; }};
 }
 
 } // namespace

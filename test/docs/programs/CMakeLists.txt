@@ -23,6 +23,11 @@ if(TARGET example-service_caf1)
            COMMAND bash -c [[grep -q 'reading 2 with fencing token [1-9]' <(exec "$0" --paxtor.alone) && kill $!]]
                    $<TARGET_FILE:example-service_caf1>)
 endif()
+if(TARGET example-auction_caf1 AND PAXTOR_BUILD_TOOLS)
+  add_test(NAME "examples: auction_caf1"
+           COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/auction_test.py" $<TARGET_FILE:paxtor_program>
+                   $<TARGET_FILE:example-auction_caf1>)
+endif()
 
 add_executable(example-http_counter_test http_counter_test.cpp)
 target_link_libraries(example-http_counter_test PRIVATE httplib::httplib nlohmann_json::nlohmann_json

@@ -1,0 +1,186 @@
+#include <paxtor/subscription.hpp>
+
+#include <algorithm>
+#include <cstdint>
+#include <stdexcept>
+#include <string>
+
+#include <caf/event_based_actor.hpp>
+#include <caf/send.hpp>
+
+#include <paxtor/cluster.hpp>
+
+#include "actors/singleton/singleton_proxy.hpp"
+#include "net/caf/runtime/version.hpp"
+#include "net/telemetry/log.hpp"
+
+namespace paxtor {
+
+namespace {
+
+/// A subscription to itself: (resubscribe_atom, the number of the attempt).
+using resubscribe_atom = detail::atom<"pxResub">;
+
+/// Stands for the reader at the singleton, so its end also ends the subscription there. It always
+/// has a timer or a request with a timeout, and those keep it alive.
+///
+/// A monitor tells of most losses at once. The renewal covers the rest, such as a host that has
+/// given this node up although this node has noticed nothing.
+class subscription_actor : public caf::event_based_actor {
+public:
+  subscription_actor(caf::actor_config& cfg, caf::actor reader, caf::actor singleton,
+                     std::string key, std::chrono::milliseconds renewal)
+      : caf::event_based_actor(cfg),
+        reader_(std::move(reader)),
+        singleton_(std::move(singleton)),
+        key_(std::move(key)),
+        renewal_(renewal) {}
+
+  [[nodiscard]] const char* name() const override { return "paxtor.subscription"; }
+
+  caf::behavior make_behavior() override {
+    set_down_handler([this](const caf::down_msg& down) { on_down(down.source); });
+    set_error_handler([this](caf::error& error) { caf::anon_send(reader_, std::move(error)); });
+    set_default_handler([this](caf::scheduled_actor*, auto&) -> net::default_answer {
+      caf::anon_send(reader_, net::take_content(*current_mailbox_element()));
+      return caf::message{};
+    });
+    monitor(reader_);
+    monitor(singleton_); // It ends when this node leaves.
+    find_instance();
+    return {[this](resubscribe_atom, std::uint64_t attempt) {
+      if (attempt == attempt_)
+        find_instance();
+    }};
+  }
+
+  void on_exit() override {
+    // Otherwise they would keep this actor's memory for as long as they live.
+    for (auto* watched : {&reader_, &singleton_, &instance_})
+      if (const auto handle = std::exchange(*watched, nullptr))
+        demonitor(handle);
+  }
+
+private:
+  static constexpr std::chrono::seconds request_timeout{30};
+  static constexpr std::chrono::milliseconds first_pause{25};
+  static constexpr std::chrono::milliseconds longest_pause{2000};
+
+  void find_instance() {
+    cluster::of(system())
+      .whereis(this, singleton_, request_timeout)
+      .then(
+        [this, attempt = attempt_](const instance_whereabouts& found) {
+          if (attempt == attempt_)
+            subscribe_at(found.instance);
+        },
+        [this, attempt = attempt_](const caf::error& error) { on_error(attempt, error); });
+  }
+
+  void subscribe_at(const caf::actor& instance) {
+    // After a reset, the new handle equals the dead one, but needs a monitor of its own.
+    if (instance.address().get() != instance_.address().get())
+      monitor(instance_ = instance);
+    // Through the named handle, which a hand-over holds back. If a later instance gets the request,
+    // the monitor fires, and that only causes one more.
+    request(singleton_, request_timeout, caf::subscribe_atom_v, caf::actor_cast<caf::actor>(this))
+      .then([this, attempt = attempt_] { on_subscribed(attempt); },
+            [this, attempt = attempt_](const caf::error& error) {
+              if (error == caf::sec::unexpected_response) // The handler has returned a value.
+                on_subscribed(attempt);
+              else
+                on_error(attempt, error);
+            });
+  }
+
+  void on_subscribed(std::uint64_t attempt) {
+    if (attempt != attempt_)
+      return;
+    pause_ = first_pause;
+    delayed_send(this, renewal_, resubscribe_atom::value, ++attempt_);
+  }
+
+  void on_error(std::uint64_t attempt, const caf::error& error) {
+    // Every fail-over causes an error or two.
+    if (pause_ == longest_pause || error == caf::sec::request_timeout)
+      failures_.log(net::level::warn, "a subscription keeps failing, and is tried again",
+                    {{"name", key_}, {"why", describe(error)}});
+    if (attempt == attempt_)
+      retry();
+  }
+
+  void on_down(const caf::actor_addr& source) {
+    if (source == reader_.address() || source == singleton_.address())
+      return quit();
+    if (source.get() == instance_.address().get())
+      instance_ = nullptr;
+    retry();
+  }
+
+  void retry() {
+    delayed_send(this, pause_, resubscribe_atom::value, ++attempt_);
+    pause_ = std::min(2 * pause_, longest_pause);
+  }
+
+  /// Strong: between two instances, nobody else may have a handle of the reader.
+  caf::actor reader_;
+  caf::actor singleton_;
+  caf::actor instance_;
+  std::string key_;
+  std::chrono::milliseconds renewal_;
+  std::chrono::milliseconds pause_ = first_pause;
+  /// The timers and answers of earlier attempts have no effect.
+  std::uint64_t attempt_ = 0;
+  net::log_limiter failures_{std::chrono::minutes{1}};
+};
+
+bool is_ended_reader(const caf::actor& reader) {
+  return !reader || net::has_ended(reader->ctrl());
+}
+
+} // namespace
+
+caf::actor detail::start_subscription(const caf::actor& reader, const caf::actor& singleton,
+                                      std::chrono::milliseconds renewal) {
+  const auto* named =
+    singleton ? dynamic_cast<const actors::singleton_proxy*>(singleton->ctrl()->get()) : nullptr;
+  if (named == nullptr)
+    throw std::invalid_argument{"paxtor::subscribe: this is not the handle of a singleton: pass "
+                                "what cluster::name returns after the join"};
+  if (renewal.count() < 1 || renewal > std::chrono::hours{24})
+    throw std::invalid_argument{"paxtor::subscribe: choose a renewal between 1 ms and 24 h"};
+  // Hidden, so that the actor system does not wait for it.
+  return reader->home_system().spawn<subscription_actor, caf::hidden>(
+    reader, singleton, named->proxy()->name().text(), renewal);
+}
+
+void subscribers::add_reader(const caf::actor& reader, const caf::message& state) {
+  if (is_ended_reader(reader))
+    return;
+  // This bounds the set of an instance that never publishes, at a constant cost for each call.
+  if (readers_.size() > 2 * size_after_forgetting_)
+    forget_ended();
+  // After a reset, the dead handle equals the new one, and `insert` alone would keep the dead one.
+  readers_.erase(reader);
+  readers_.insert(reader);
+  if (!state.empty())
+    caf::anon_send(reader, state);
+}
+
+void subscribers::send_to_all(const caf::message& event) {
+  forget_ended();
+  for (const auto& reader : readers_)
+    caf::anon_send(reader, event);
+}
+
+void subscribers::forget_ended() {
+  std::erase_if(readers_, is_ended_reader);
+  size_after_forgetting_ = readers_.size();
+}
+
+std::size_t subscribers::size() const {
+  return readers_.size()
+         - static_cast<std::size_t>(std::ranges::count_if(readers_, is_ended_reader));
+}
+
+} // namespace paxtor

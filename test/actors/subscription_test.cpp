@@ -1,0 +1,203 @@
+// `follow`, `observe`, `watch` and `subscribe` last as long as their actors.
+
+#include <algorithm>
+#include <mutex>
+#include <stdexcept>
+#include <string>
+#include <vector>
+
+#include <paxtor/durable.hpp>
+#include <paxtor/subscription.hpp>
+
+#include "test/actors/nodes.hpp"
+#include "test/actors/puppet.hpp"
+
+namespace subscription_test {
+
+using namespace test;
+using namespace test::puppets;
+
+namespace {
+
+/// The texts that readers have got.
+class journal {
+public:
+  std::ptrdiff_t add(const std::string& text) {
+    const std::lock_guard guard{mutex_};
+    texts_.push_back(text);
+    return std::ranges::count(texts_, text);
+  }
+  [[nodiscard]] std::ptrdiff_t count(const std::string& text) {
+    const std::lock_guard guard{mutex_};
+    return std::ranges::count(texts_, text);
+  }
+  [[nodiscard]] bool gets(const std::string& text, std::ptrdiff_t times = 1) {
+    return eventually([&] { return count(text) >= times; });
+  }
+  void clear() {
+    const std::lock_guard guard{mutex_};
+    texts_.clear();
+  }
+
+private:
+  std::mutex mutex_;
+  std::vector<std::string> texts_;
+};
+
+journal heard;
+
+/// Fails twice at the key "flaky", and always at the note "poison". It returns values.
+caf::behavior failing_reader(paxtor::durable<int>* self) {
+  const auto take = [](const std::string& text) {
+    if (const auto times = heard.add(text); text == "poison" || (text == "\"flaky\"" && times <= 2))
+      throw std::runtime_error{"on purpose"};
+  };
+  return {
+    [self](caf::get_atom, int number) { return run_step(self, number), true; },
+    [take](const paxtor::change_list& page) {
+      for (const auto& change : page.changes)
+        take(change.key);
+      return true;
+    },
+    [take](const paxtor::holder_report& report) {
+      for (const auto& holder : report.holders)
+        take(holder.note);
+      return true;
+    },
+    [take](const paxtor::event_list& news) {
+      for (const auto& event : news.events)
+        if (event.kind == paxtor::event_kind::lock_freed)
+          take(event.key);
+      return true;
+    },
+  };
+}
+
+caf::behavior publisher(self_ptr self) {
+  const auto readers = std::make_shared<paxtor::subscribers>();
+  return {
+    [self, readers](caf::subscribe_atom, const caf::actor& reader) -> caf::result<bool> {
+      if (heard.add("asked") == 1)
+        return caf::make_error(caf::sec::runtime_error);
+      readers->add(reader, "at " + paxtor::cluster::of(self->system()).node_name());
+      return true;
+    },
+    [readers](const std::string& event) { readers->publish(event); },
+    [readers](caf::delete_atom) { *readers = {}; },
+    [readers](caf::get_atom) { return static_cast<int>(readers->size()); },
+  };
+}
+
+[[maybe_unused]] const bool types_known = [] {
+  more_types().push_back([](caf::actor_system_config& cfg) {
+    paxtor::add_durable_type(cfg, "failing-reader", failing_reader, {.transactional = true});
+    paxtor::add_actor_type(cfg, "publisher", publisher);
+  });
+  return true;
+}();
+
+struct reader_stage : stage {
+  reader_stage() { heard.clear(); }
+  /// That ends the subscriptions, which keep their readers and so the actor systems alive.
+  ~reader_stage() {
+    host.api.leave();
+    voter.api.leave();
+  }
+
+  void in_reader(const char* key, step run) {
+    REQUIRE(ask(voter.api.name(key, "failing-reader"), std::move(run)).ok());
+  }
+
+  static caf::actor topic_at(node& where) { return where.api.name("topic", "publisher"); }
+
+  /// Nobody else has a handle of the reader.
+  static void spawn_reader(node& where, std::chrono::milliseconds renewal) {
+    where.sys->spawn([&where, renewal](self_ptr self) -> caf::behavior {
+      paxtor::subscribe(self, topic_at(where), renewal);
+      self->attach_functor([] { heard.add("reader ended"); });
+      return {[self](const std::string& event) {
+        heard.add(event);
+        if (event == "quit")
+          self->quit();
+      }};
+    });
+  }
+
+  bool gets_to_subscribers(int number) {
+    const caf::scoped_actor self{*voter.sys};
+    return eventually([&] {
+      const auto size = wait<int>(self->request(topic_at(voter), patience, caf::get_atom_v));
+      return size.ok() && size.value == number;
+    });
+  }
+};
+
+} // namespace
+
+TEST_CASE_FIXTURE(reader_stage,
+                  "subscription: a follower gets a failed page again, then the next") {
+  const auto edit = [](self_ptr self) { ++dynamic_cast<paxtor::durable<int>&>(*self).edit(); };
+  in_reader("view", [&](self_ptr self) { host.api.follow(self); });
+  in_reader("flaky", edit);
+  REQUIRE(heard.gets(R"("flaky")"));
+  in_reader("later", edit);
+  REQUIRE(heard.gets(R"("later")"));
+  CHECK(heard.count(R"("flaky")") >= 3);
+}
+
+TEST_CASE_FIXTURE(reader_stage, "subscription: an observer gets a failed report until the next") {
+  in_reader("view", [&](self_ptr self) { host.api.observe(self, "leader"); });
+  for (const std::string note : {"poison", "second", "third"}) {
+    const owner leader{voter, "leader", {.note = note}};
+    REQUIRE(heard.gets(note, note == "poison" ? 2 : 1));
+  }
+}
+
+TEST_CASE_FIXTURE(reader_stage, "subscription: a watcher gets failed events again, then the next") {
+  const auto use = [&](const char* key) { REQUIRE(owner{voter, key}.result().ok()); };
+  in_reader("view", [&](self_ptr self) { host.api.watch(self); });
+  REQUIRE(eventually([&] { return use("first"), heard.count(R"("first")") > 0; }));
+  use("flaky");
+  REQUIRE(heard.gets(R"("flaky")"));
+  use("later");
+  REQUIRE(heard.gets(R"("later")"));
+  CHECK(heard.count(R"("flaky")") == 3);
+}
+
+TEST_CASE_FIXTURE(reader_stage, "subscription: it follows a move at once, and ends with its node") {
+  spawn_reader(host, 1h);
+  spawn_reader(voter, 1h);
+  REQUIRE(heard.gets("at host", 2));
+  drain();
+  REQUIRE(heard.gets("at a", 2));
+  caf::anon_send(topic_at(voter), std::string{"news"});
+  CHECK(heard.gets("news", 2));
+  CHECK(heard.count("reader ended") == 0);
+  host.api.leave();
+  CHECK(heard.gets("reader ended"));
+  CHECK(gets_to_subscribers(1));
+}
+
+TEST_CASE_FIXTURE(reader_stage, "subscription: a renewal mends a loss that no monitor tells of") {
+  spawn_reader(voter, 50ms);
+  REQUIRE(heard.gets("at host", 3));
+  const auto topic = topic_at(voter);
+  caf::anon_send(topic, caf::delete_atom_v);
+  REQUIRE(gets_to_subscribers(1));
+  caf::anon_send(topic, std::string{"quit"});
+  CHECK(heard.gets("reader ended"));
+  CHECK(gets_to_subscribers(0));
+}
+
+TEST_CASE_FIXTURE(reader_stage, "subscription: an exit message ends it, and bad input is refused") {
+  const caf::scoped_actor self{*voter.sys};
+  const auto subscription = paxtor::subscribe(self, topic_at(voter));
+  REQUIRE(gets_to_subscribers(1));
+  caf::anon_send_exit(subscription, caf::exit_reason::user_shutdown);
+  CHECK(gets_to_subscribers(0));
+  CHECK_THROWS_AS(paxtor::subscribe(self, caf::actor{}), std::invalid_argument);
+  CHECK_THROWS_AS(paxtor::subscribe(self, subscription), std::invalid_argument);
+  CHECK_THROWS_AS(paxtor::subscribe(self, topic_at(voter), 0ms), std::invalid_argument);
+}
+
+} // namespace subscription_test
