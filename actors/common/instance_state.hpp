@@ -184,7 +184,7 @@ public:
   void count_lost_by_child(std::uint64_t messages) { lost_by_children_ += messages; }
   [[nodiscard]] std::uint64_t lost_by_children() const { return lost_by_children_; }
 
-  // -- for handles (R21) --------------------------------------------------------------------------
+  // -- for handles (R20) --------------------------------------------------------------------------
   /// The requests of the instance and its children that wait in a handle.
   void count_held_requests(int more) { held_requests_ += more; }
   [[nodiscard]] bool has_held_requests() const { return held_requests_ > 0; }

@@ -67,7 +67,7 @@ struct handle_question {
 /// Answered by let_go_atom once no handle of that node sends there any more.
 using let_go_atom = detail::atom<"pxLetGo">;
 
-/// R21. Agent of any node -> host: (passage_atom, name, token) asks for a passage. The host opens
+/// R20. Agent of any node -> host: (passage_atom, name, token) asks for a passage. The host opens
 /// one with (passage_atom, name, token, it is for all singletons, handle, messaging interface).
 using passage_atom = detail::atom<"pxPassage">;
 

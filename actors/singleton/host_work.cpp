@@ -163,7 +163,7 @@ net::work_kinds host_actor::work_that_counts(const instance& running, net::work_
     const bool has_skipped = running.limit && running.limit->has_unhandled();
     return found | owed | (has_skipped ? kind::skipped_messages : 0);
   }
-  // R21: these may wait for a reply after their exit message, when no passage can help any more.
+  // R20: these may wait for a reply after their exit message, when no passage can help any more.
   const bool is_held_back =
     (running.state->quits_when_ready() || running.durable) && running.state->has_held_requests();
   // CAF 1.x shows no owed reply, so 0.5.0 assumed one behind each request of an instance with

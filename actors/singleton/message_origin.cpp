@@ -3,7 +3,6 @@
 #include <caf/actor_system.hpp>
 #include <caf/mailbox_element.hpp>
 
-#include "actors/common/instance_state.hpp"
 #include "actors/durable/once_relay.hpp"
 #include "net/caf/runtime/backlog.hpp"
 #include "net/caf/runtime/running_actor.hpp"

@@ -1,11 +1,13 @@
 #pragma once
 
 /// \file
-/// R21: which actor of this process has put a message into a handle.
+/// R20: which actor of this process has put a message into a handle.
 
 #include <memory>
 
 #include <caf/fwd.hpp>
+
+#include "actors/common/instance_state.hpp"
 
 namespace paxtor::actors {
 
@@ -14,7 +16,7 @@ struct message_origin {
   caf::actor_id actor = 0;
   /// Null unless it is a request of a singleton. While this lives, that instance
   /// `has_held_requests`.
-  std::shared_ptr<void> held_request{};
+  std::shared_ptr<detail::instance_state> held_request{};
 };
 
 /// Call it on the thread that sends. The origin is not always the sender: a singleton may delegate

@@ -13,7 +13,6 @@
 #include <paxtor/once.hpp>
 
 #include "actors/common/answers.hpp"
-#include "actors/singleton/message_origin.hpp"
 #include "actors/singleton/name_table.hpp"
 #include "net/caf/bytes/content_bytes.hpp"
 #include "net/caf/bytes/interfaces.hpp"
@@ -53,7 +52,7 @@ bool starts_nothing(const caf::mailbox_element& what) {
 std::shared_ptr<detail::instance_state> singleton_behind(const caf::actor_system& system,
                                                          const auto& message) {
   if (message.held_request || !message.is_request)
-    return std::static_pointer_cast<detail::instance_state>(message.held_request);
+    return message.held_request;
   return instance_around(system, message.sender);
 }
 

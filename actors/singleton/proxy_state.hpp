@@ -24,6 +24,7 @@
 #include <paxtor/grant.hpp>
 #include <paxtor/message_type.hpp>
 
+#include "actors/singleton/message_origin.hpp"
 #include "libpaxtor/base/term.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/session/singleton/name_resolver.hpp"
@@ -91,7 +92,7 @@ public:
   void pass_more();
 
   /// The first half of `connect`: messages go on waiting, but `let_pass` reaches `target` until
-  /// `disconnect` (R21). False: the proxy is closed.
+  /// `disconnect` (R20). False: the proxy is closed.
   [[nodiscard]] bool aim_at(const caf::strong_actor_ptr& target, caf::strong_actor_ptr by,
                             const std::set<std::string>* offered, whereabouts where);
   [[nodiscard]] bool holds_request_of_singleton() override;
@@ -155,7 +156,7 @@ private:
     bool is_request;
     /// These two are its message_origin.
     caf::actor_id sender;
-    std::shared_ptr<void> held_request;
+    std::shared_ptr<detail::instance_state> held_request;
   };
   using messages = std::list<waiting_message>;
 

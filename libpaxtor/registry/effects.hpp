@@ -80,7 +80,7 @@ struct answer {
   bool hosts_are_full = false;
   /// With `granted`: as in `lock_granted`.
   std::vector<std::uint32_t> slots{};
-  /// R21, with `starting`: where it still runs while it is handed over. Zero or one.
+  /// R20, with `starting`: where it still runs while it is handed over. Zero or one.
   std::vector<location> leaves{};
   void fields(auto& archive) {
     archive(number, code, grant, opened, value, detail, where, unless_default{hosts_are_full},

@@ -8,7 +8,7 @@
 
 namespace paxtor::sim {
 
-/// R21, after the calm. Singletons call each other under a steady load, while some or all of their
+/// R20, after the calm. Singletons call each other under a steady load, while some or all of their
 /// hosts are drained at once. Nothing fails meanwhile, so every hand-over must finish its work.
 class deploy_trial {
 public:

@@ -182,7 +182,7 @@ struct knobs {
   /// F7, F8: the run ends with a load_trial. It follows from the seed's number: see knobs_of.
   bool load = false;
 
-  /// R21: singletons call each other, nodes drain themselves before they leave, and the run ends
+  /// R20: singletons call each other, nodes drain themselves before they leave, and the run ends
   /// with a deploy_trial. It follows from the seed's number: see knobs_of.
   bool calls = false;
 

@@ -20,7 +20,7 @@
 
 namespace paxtor::sim {
 
-/// R21: the singletons that a request makes call each other, by their numbers.
+/// R20: the singletons that a request makes call each other, by their numbers.
 struct call_chain {
   /// The first one gets the request, and asks the next one before it answers.
   std::vector<std::uint64_t> stops{};

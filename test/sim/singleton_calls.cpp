@@ -1,4 +1,4 @@
-// Instances that call other singletons, and what a hand-over finds in them (R21).
+// Instances that call other singletons, and what a hand-over finds in them (R20).
 
 #include <algorithm>
 #include <chrono>

@@ -40,7 +40,7 @@ public:
   void leave_after(duration grace);
   [[nodiscard]] bool has_grace() const { return has_grace_; }
 
-  // -- singleton_calls.cpp (R21) ------------------------------------------------------------------
+  // -- singleton_calls.cpp (R20) ------------------------------------------------------------------
   /// Whether this is an instance, and one of these.
   [[nodiscard]] bool is_among(local_actor_id id, session::passage_for senders) const;
   /// Not valid() unless an instance of the name runs here, and has not been asked to exit.

@@ -658,7 +658,7 @@ struct waiting_instance : fixture {
 
 } // namespace
 
-TEST_CASE_FIXTURE(waiting_instance, "R21: only a check behind the passage ends a hand-over") {
+TEST_CASE_FIXTURE(waiting_instance, "R20: only a check behind the passage ends a hand-over") {
   answer_checks(work_left::backlog);
   CHECK(take<out::open_passage>().empty());
   wake();
@@ -679,14 +679,14 @@ TEST_CASE_FIXTURE(waiting_instance, "R21: only a check behind the passage ends a
   CHECK(host.empty());
 }
 
-TEST_CASE_FIXTURE(waiting_instance, "R21: a peer that is gone gets no passage") {
+TEST_CASE_FIXTURE(waiting_instance, "R20: a peer that is gone gets no passage") {
   host.on_peer_gone(now, bob);
   CHECK(passages_until_exit().empty());
   CHECK(now - began == 15s);
 }
 
 TEST_CASE_FIXTURE(waiting_instance,
-                  "R21: other singletons pass ever more rarely, and their work gets its time") {
+                  "R20: other singletons pass ever more rarely, and their work gets its time") {
   const auto passages = passages_until_exit();
   duration last{};
   duration pause = 40ms;

@@ -703,7 +703,7 @@ TEST_CASE("R10: a handle that has let go for a stop turns its singleton on again
   CHECK(f.x.notices<registry::start_singleton>(1).size() == 2);
 }
 
-TEST_CASE("R21: a handle asks for a passage once, and again when that has ended") {
+TEST_CASE("R20: a handle asks for a passage once, and again when that has ended") {
   fixture f;
   f.send();
   f.give();
@@ -744,7 +744,7 @@ TEST_CASE("R21: a handle asks for a passage once, and again when that has ended"
   CHECK(f.passage_requests == requests);
 }
 
-TEST_CASE("R21: a second handle of a name asks too, and passes only to an actor of its type") {
+TEST_CASE("R20: a second handle of a name asks too, and passes only to an actor of its type") {
   fixture f;
   f.send();
   f.give();
@@ -759,7 +759,7 @@ TEST_CASE("R21: a second handle of a name asks too, and passes only to an actor 
   CHECK(typed->messages == 1);
 }
 
-TEST_CASE("R21: a handle that the host has denied tells it of an overflow, once") {
+TEST_CASE("R20: a handle that the host has denied tells it of an overflow, once") {
   fixture f;
   f.send();
   f.names->not_given(f.x.now, f.questions.back(), true);
@@ -775,7 +775,7 @@ TEST_CASE("R21: a handle that the host has denied tells it of an overflow, once"
   CHECK(f.overflows == 1);
 }
 
-TEST_CASE("R21: a request that passes takes its sender's earlier messages along") {
+TEST_CASE("R20: a request that passes takes its sender's earlier messages along") {
   struct message {
     char letter;
     std::uint64_t sender;

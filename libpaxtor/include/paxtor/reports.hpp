@@ -178,7 +178,7 @@ struct singleton_report {
   /// None: the leader is of version 0.1.0.
   std::optional<singleton_settings> settings{};
   /// Why it is backing off, waiting or quarantined, for people. `why` also tells here that an
-  /// instance makes no progress, and which locks it waits for.
+  /// instance makes no progress, which locks it waits for, and what its hand-over waits for.
   std::string problem{};
   /// Until a back-off or a quarantine without a host ends.
   std::optional<std::chrono::milliseconds> retry_in{};

@@ -84,7 +84,7 @@ struct name_starts {
   registry::location where;
 };
 
-/// R21: a singleton that this node has resolved is being handed over there. The request stays open.
+/// R20: a singleton that this node has resolved is being handed over there. The request stays open.
 struct name_leaves {
   registry::location where;
 };

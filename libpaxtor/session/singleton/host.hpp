@@ -91,7 +91,7 @@ enum class work_left : std::uint8_t {
 /// 1. Every peer that got its handle is asked to let go. A peer answers over the link that its
 ///    messages took, so they are all in the instance's mailbox by then.
 /// 2. The host waits until the instance and its children have no work left. That work may need a
-///    request that a peer holds back, so the host opens passages (R21), and then repeats step 1.
+///    request that a peer holds back, so the host opens passages (R20), and then repeats step 1.
 /// 3. The instance is asked to exit, and is killed if it takes too long.
 /// If work is lost all the same, the reason of the end begins with `ended_with_loss`.
 ///
@@ -157,7 +157,7 @@ public:
   void on_handle_request(time_point now, peer_id peer, std::uint64_t question, const term& name,
                          token grant);
   void on_let_go(time_point now, peer_id peer, const term& name, token grant);
-  /// R21: the peer holds back a singleton's request to this one. It has no answer but a passage.
+  /// R20: the peer holds back a singleton's request to this one. It has no answer but a passage.
   void on_passage_request(time_point now, peer_id peer, const term& name, token grant);
   /// A handle on `node` has dropped messages that waited for the end of this hand-over. False: the
   /// singleton has ended already, so the reason of its end could not tell that.

@@ -229,7 +229,7 @@ void host::ask_to_exit(time_point now, singleton& hosted, bool is_finished) {
     set_timer(hosted, kill_at);
 }
 
-// -- passages (R21) -------------------------------------------------------------------------------
+// -- passages (R20) -------------------------------------------------------------------------------
 
 void host::on_passage_request(time_point now, peer_id peer, const term& name, token grant) {
   auto* hosted = find(name, grant);

@@ -101,7 +101,7 @@ struct deny_handle {
   std::uint64_t question;
 };
 
-/// R21: the peer may pass on the requests of these senders, until it is asked to let go again.
+/// R20: the peer may pass on the requests of these senders, until it is asked to let go again.
 struct open_passage {
   peer_id peer;
   term name;

@@ -1,4 +1,4 @@
-// What a resolver does for the host that hands a singleton over (R21).
+// What a resolver does for the host that hands a singleton over (R20).
 
 #include <memory>
 #include <utility>

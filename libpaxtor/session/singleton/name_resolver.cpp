@@ -124,7 +124,7 @@ void name_resolver::resolve(time_point now, use& one) {
                     ? agent_.ask(now, registry::query_name{name}, std::nullopt)
                     : agent_.resolve(now, name, one.proxy->spec());
   asked_[id] = one.proxy;
-  // R21: the agent does not ask twice for a name, so it does not tell of a hand-over again.
+  // R20: the agent does not ask twice for a name, so it does not tell of a hand-over again.
   for (const auto& other : names_.at(name))
     if (!one.leaving && other.leaving && !other.leaving->is_past
         && other.leaving->where.type == one.proxy->spec().type)

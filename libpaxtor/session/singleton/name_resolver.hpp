@@ -59,7 +59,7 @@ public:
   /// The oldest message that waits has started a task, and must not start another. Drops it, or
   /// answers it with start_failed. False: none waits.
   virtual bool use_up_first() { return false; }
-  /// R21: whether a request of a singleton waits. After this call, or `let_pass`, the proxy tells
+  /// R20: whether a request of a singleton waits. After this call, or `let_pass`, the proxy tells
   /// name_resolver::wanted of the next such request.
   [[nodiscard]] virtual bool holds_request_of_singleton() { return false; }
   /// Passes on the requests of these senders by the open passage, as waiting_messages::let_pass.
@@ -106,7 +106,7 @@ public:
 /// open. If it gives the handle, that answers the resolve. Any other outcome of an early question
 /// is ignored, and no message travels with it. So the log alone decides about failures.
 ///
-/// R21: while a singleton is handed over, the resolver asks its host for a *passage* if a request
+/// R20: while a singleton is handed over, the resolver asks its host for a *passage* if a request
 /// of a singleton waits. The proxy stays disconnected, and only the resolver lets messages pass.
 ///
 /// What happens to a link concerns all names of its host. They hear of it one after the other: one
@@ -159,7 +159,7 @@ public:
   void not_given(time_point now, std::uint64_t question, bool over);
   /// Its host hands this singleton over: when this returns, nothing is sent there any more.
   void let_go(time_point now, const term& name, token grant);
-  /// R21: that host opens a passage, until its next `let_go`. Calls `aim` for each proxy that has
+  /// R20: that host opens a passage, until its next `let_go`. Calls `aim` for each proxy that has
   /// asked for one. It must prepare `let_pass`, or return false if the offer is not that host's.
   void open_passage(time_point now, const term& name, token grant, passage_for senders,
                     const std::set<std::string>& interface,

@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// R21: when a hand-over lets the requests of singletons pass the handles that it has closed.
+/// R20: when a hand-over lets the requests of singletons pass the handles that it has closed.
 
 #include <cstdint>
 #include <optional>

@@ -65,7 +65,7 @@ public:
   }
   [[nodiscard]] std::list<Message> take_all() { return std::exchange(waiting_, {}); }
 
-  /// R21: offers `pass_on` the requests of the senders that `is_admitted` accepts, and all that
+  /// R20: offers `pass_on` the requests of the senders that `is_admitted` accepts, and all that
   /// each has sent before them. It stops at the first for which that returns false, and returns
   /// those before. A Message needs the members `sender`, a number, and `is_request`.
   [[nodiscard]] std::list<Message> let_pass(const auto& is_admitted, const auto& pass_on) {

@@ -57,7 +57,7 @@ struct hello_frame {
   /// Random bytes of a voter's process, which readers do not get. With them, two nodes recognize
   /// each other as members on a connection of their program.
   std::string member_secret{};
-  /// R21: the sender's host reads requests for passages and reports of overflows, as since 0.7.0.
+  /// R20: the sender's host reads requests for passages and reports of overflows, as since 0.7.0.
   bool opens_passages = false;
   [[nodiscard]] const voters_now& latest_voters() const {
     return stored.newer_than(voters) ? stored : voters;

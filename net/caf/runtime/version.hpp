@@ -59,7 +59,7 @@ template <class Actor, class... Ts>
 void kill(const caf::strong_actor_ptr& who);
 
 /// Call it right before `kill`. An event-based actor then tells, once and on its own thread, how
-/// many messages of other actors it will not handle, and whose senders will not hear of that.
+/// many one-way messages of other actors it will not handle.
 void count_unhandled(const caf::strong_actor_ptr& actor,
                      std::function<void(std::uint64_t)> on_counted);
 
