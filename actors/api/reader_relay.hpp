@@ -15,8 +15,8 @@
 namespace paxtor::detail {
 
 /// Gives an actor of the program one message at a time, and ends with that actor. If the reader
-/// answers with an error, it gets the same message again after a pause: a durable singleton has
-/// undone its handler by then, so going on would leave a gap that the reader cannot see.
+/// answers with an error, it gets the same message again after a pause: going on would
+/// leave a gap that the reader cannot see.
 class reader_relay : public caf::event_based_actor {
 public:
   reader_relay(caf::actor_config& cfg, const caf::actor& reader);

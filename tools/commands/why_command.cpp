@@ -215,12 +215,15 @@ std::vector<actors::hosted_slow_request> find_slow(client& node, const lock_repo
       type = state.type;
   if (type.empty())
     return {};
-  auto hosts = ask_cluster<member_list>(node, patience, [&](caf::event_based_actor* self) {
-    return node.api().members(self, {.deadline = patience});
-  });
-  std::erase_if(hosts.members,
+  auto hosts =
+    await<member_list>(node.system(), patience, [api = node.api(), patience](auto* self) {
+      return api.members(self, {.deadline = patience});
+    });
+  if (!hosts)
+    return {}; // The answer that there is counts more.
+  std::erase_if(hosts->members,
                 [&](const node_report& host) { return std::ranges::count(host.types, type) == 0; });
-  auto slow = actors::gather_activity(node.api(), hosts).slow;
+  auto slow = actors::gather_activity(node.api(), *hosts).slow;
   std::erase_if(slow, [&](const auto& record) { return record.key != answer.key; });
   return slow;
 }

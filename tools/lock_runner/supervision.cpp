@@ -113,6 +113,9 @@ bool supervision::has_keys() const {
 // It would be too late to look when a signal comes: one for the whole group, as from systemd, may
 // have ended the work by then.
 void supervision::look_for_daemons() {
+  // No process can return to a session, and a look may have to read all of /proc.
+  if (only_daemons_left_ || interrupted_)
+    return;
   if (command_ >= 0 || gone_ || boot_now() - looked_for_daemons_ < look_for_daemons_every)
     return;
   const bool found = child_.only_daemons_left(ended_command_);
