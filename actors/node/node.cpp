@@ -649,7 +649,8 @@ void node::stop() {
     log_.error("waiting for lock owners or singletons that have not stopped");
   crash_watch_.reset();
   hand_over();
-  send_queued_messages(std::chrono::steady_clock::now() + wires_patience);
+  // Briefly, because `leave` has had the time for a backlog, and a grace period may be over.
+  send_queued_messages(std::chrono::steady_clock::now() + end_timeout);
   end_actors();
   // The agent may have left after `leave` had lost its patience.
   send_proofs_away();

@@ -11,7 +11,6 @@
 
 #include <CLI/CLI.hpp>
 
-#include "actors/api/module.hpp"
 #include "actors/common/limits.hpp"
 #include "actors/config/data_dir.hpp"
 #include "tools/cli/client.hpp"
@@ -203,9 +202,6 @@ int run_node(const settings& given, type_adder add_types, bool tied_to_parent) {
   // The log says why if the drain is not complete.
   if (last_signal == SIGTERM && grace.count() > 0)
     (void)cluster{node->api()}.drain_and_leave(grace);
-  node->api().leave();
-  if (status == exit_ok && actors::module::of(node->system())->current()->has_unsent_messages())
-    status = exit_timed_out;
   node.reset();
   return status;
 }
