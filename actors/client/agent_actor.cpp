@@ -557,6 +557,8 @@ void agent_actor::owner_down(time_point now, const caf::down_msg& what) {
                 "handle on the owner's own node",
                 {{"actor", id}, {"peer", *holder}});
   owners_.erase(known);
+  if (owners_.empty())
+    net::sent_actors::set_has_owners(system(), false);
   setup_.dog->keys().remove_locks(local_actor_id{id});
   observers_.erase(id);
   node_->observers().stop(id);

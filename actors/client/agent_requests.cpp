@@ -19,6 +19,7 @@
 #include "actors/singleton/host_actor.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/registry/instance_diagnosis.hpp"
+#include "net/caf/remoting/sent_actors.hpp"
 #include "net/caf/runtime/version.hpp"
 #include "net/links/hub.hpp"
 
@@ -106,6 +107,8 @@ std::optional<local_actor_id> agent_actor::watch_sender() {
   const auto id = sender->id();
   // Once for each: its end says `owner_exited`, whatever it holds by then.
   const auto address = caf::actor_cast<caf::actor_addr>(sender);
+  if (owners_.empty())
+    net::sent_actors::set_has_owners(system(), true);
   if (owners_.emplace(id, owner{address}).second)
     monitor_group(this->address(), sender);
   return local_actor_id{id};

@@ -108,6 +108,24 @@ TEST_CASE_FIXTURE(distant_members, "R19: a silence within the ttl ends no handle
   CHECK(answers(worker));
 }
 
+TEST_CASE("R19: a ttl after a reset, its actors end unless their node has a lock owner") {
+  distant_members all{8s};
+  auto owner = all.caller.spawn("owner");
+  run_in(owner, [&](caf::event_based_actor* self, auto&) {
+    all.caller.api().lock(self, "key").then([](const paxtor::grant&) { journal::note("locked"); });
+  });
+  REQUIRE(journal::awaits("locked"));
+  REQUIRE(ask<parcel>(all.caller.named("back"),
+                      parcel{"enlist", {}, "reader", all.caller.spawn("reader")})
+            .ok());
+  all.line.reset();
+  REQUIRE(eventually([&] { return answers(all.caller.named("back")); }));
+  std::this_thread::sleep_for(11s); // The ttl, and the sweeps that would free it.
+  CHECK_FALSE(journal::has("reader ended"));
+  caf::anon_send_exit(owner, caf::exit_reason::kill);
+  CHECK(journal::awaits("reader ended"));
+}
+
 TEST_CASE("R19: an owner outlives a reset, and the log says when it ends with its peer") {
   distant_members all{8s};
   auto owner = all.caller.spawn("owner");

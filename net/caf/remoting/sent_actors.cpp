@@ -34,6 +34,11 @@ void sent_actors::keep(caf::actor_system& sys, caf::actor_id id) {
   }
 }
 
+void sent_actors::set_has_owners(caf::actor_system& sys, bool has_owners) {
+  if (const auto* links = links_module::of(sys))
+    links->sent().has_owners_ = has_owners;
+}
+
 void sent_actors::note_lost_holder(caf::actor_id id, const std::string& holder) {
   constexpr std::size_t max_notes = 16384;
   const std::lock_guard guard{mutex_};

@@ -7,6 +7,7 @@
 /// An entry goes only when it is the actor's last reference. CAF attaches a callback to the actor
 /// for each new entry, so an actor that lives on must not be registered again and again.
 
+#include <atomic>
 #include <deque>
 #include <map>
 #include <mutex>
@@ -28,6 +29,10 @@ public:
   /// The entry stays until the actor ends: its handle has gone where nobody releases it.
   static void keep(caf::actor_system& sys, caf::actor_id id);
 
+  /// Whether any actor of this node holds or awaits a lock.
+  static void set_has_owners(caf::actor_system& sys, bool has_owners);
+  [[nodiscard]] bool has_owners() const { return has_owners_; }
+
   /// The node `holder` had the actor's handle, and is gone.
   void note_lost_holder(caf::actor_id id, const std::string& holder);
   /// The name of that node, for the log. Only the latest notes are kept.
@@ -39,6 +44,7 @@ public:
   [[nodiscard]] bool empty() const;
 
 private:
+  std::atomic<bool> has_owners_ = false;
   mutable std::mutex mutex_;
   session::idle_sweep<caf::actor_id> claimed_;
   std::map<caf::actor_id, std::string> lost_holders_;

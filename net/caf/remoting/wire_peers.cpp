@@ -85,7 +85,11 @@ void wire_broker::sweep_peers() {
   for (auto next = lost_peers_.begin(); next != lost_peers_.end();) {
     const auto at = next++;
     auto& lost = at->second;
-    if (wires_.contains(at->first) || (hub.find_linked && hub.find_linked(lost.node))) {
+    // A peer that is back has only dead handles, and never releases them. Any of these actors may
+    // keep a lock's owner alive. Without an owner, they would only keep the process from ending.
+    const bool is_back =
+      wires_.contains(at->first) || (hub.find_linked && hub.find_linked(lost.node));
+    if (is_back && sent_->has_owners()) {
       lost.sweeps_unlinked = 0;
     } else if (has_stopped || outlasts_lease(++lost.sweeps_unlinked, lost.member)) {
       for (const auto id : routes_.on_peer_gone(at->first))
