@@ -27,11 +27,11 @@ bool answers(const caf::actor& receiver) {
   return ask<double>(receiver, 1.0, 2.0).ok();
 }
 
-/// Gives a puppet more handlers.
+/// Gives a puppet more handlers. It forgets its handles.
 void teach(const caf::actor& actor,
            const std::function<caf::message_handler(caf::event_based_actor*)>& handlers) {
   run_in(actor, [&](caf::event_based_actor* self, auto&) {
-    self->become(caf::behavior{handlers(self).or_else(self->current_behavior())});
+    self->become(caf::behavior{handlers(self).or_else(puppet(self, "taught"))});
   });
 }
 
