@@ -67,7 +67,9 @@ TEST_CASE_FIXTURE(distant_members, "R19: brief actors get their results behind a
   // The worker calls the desk itself, so only its wire to the caller takes the line.
   test::tcp_line slow;
   site worker{&cluster, "worker", true, slow.in_front()};
+  slow.refuses_calls = true;
   REQUIRE(answers(worker.named("desk")));
+  slow.refuses_calls = false;
   REQUIRE(answers(caller.named("worker")));
   teach(worker.named("worker"), [](auto* self) -> caf::message_handler {
     return {[self](const caf::actor& client, const std::string& name) {
