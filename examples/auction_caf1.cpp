@@ -63,10 +63,9 @@ struct client_state {
     lot = cluster.name("lot" + path, "lot", {},
                        {.idle_timeout = std::chrono::ceil<std::chrono::milliseconds>(idle)});
     from_client.observe_on(self)
-      .do_finally([actor] { actor->quit(); })
+      .do_finally([actor] { actor->schedule_fn([actor] { actor->quit(); }); })
       .for_each([this](const ws::frame& frame) { bid(frame.is_text() ? frame.as_text() : ""); });
-    // A client that falls 100 frames behind is disconnected.
-    frames.as_observable().on_backpressure_buffer(100).subscribe(to_client);
+    frames.as_observable().subscribe(to_client);
   }
 
   caf::behavior make_behavior() {
@@ -74,23 +73,28 @@ struct client_state {
     return {[this](std::int64_t price) {
       if (price > shown) { // Each renewal repeats the state.
         shown = price;
-        frames.push(ws::frame{std::to_string(price)});
+        show(std::to_string(price));
       }
     }};
+  }
+
+  /// Disconnects a client that falls far behind. In CAF 1.1, `on_backpressure_buffer` behind a
+  /// multicaster would crash when this actor quits.
+  void show(std::string_view text) {
+    frames.push(ws::frame{text});
+    if (frames.buffered() > 100)
+      self->schedule_fn([actor = self] { actor->quit(); });
   }
 
   void bid(std::string_view text) {
     std::int64_t amount = 0;
     const auto* const end = text.data() + text.size();
     if (std::from_chars(text.data(), end, amount).ptr != end || amount <= 0) {
-      frames.push(ws::frame{"error: send a positive number"sv});
+      show("error: send a positive number");
       return;
     }
     cluster.request_once(self, lot, 60s, caf::put_atom_v, amount)
-      .then([] {},
-            [this](const caf::error& error) {
-              frames.push(ws::frame{"error: " + paxtor::describe(error)});
-            });
+      .then([] {}, [this](const caf::error& error) { show("error: " + paxtor::describe(error)); });
   }
 
   caf::event_based_actor* self;
