@@ -395,7 +395,8 @@ void singleton_host::exit(local_actor_id id) {
   instances_.at(id).asked_to_exit = true;
   if (!all_.calm && random_.chance(5))
     return; // It traps the exit message, and goes on.
-  const auto saves = random_.chance(20) ? all_.how.hold : duration{2ms};
+  // A long save would use up the time of the hand-overs that wait for the next instance.
+  const auto saves = random_.chance(20) && !all_.deploys ? all_.how.hold : duration{2ms};
   home_.later(draw_around(random_, saves), [this, id] { quit(id, "handed over"); });
 }
 
