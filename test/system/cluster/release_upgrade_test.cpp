@@ -1,6 +1,7 @@
 // Rolling upgrades from real releases. test/compat/upgrade.sh builds each, and runs its test.
 
 #include <cstdlib>
+#include <filesystem>
 #include <sstream>
 
 #include <doctest/doctest.h>
@@ -375,11 +376,26 @@ void upgrade_with_state_on_disk(const std::string& version, std::uint64_t level)
   check_and_change();
 
   // Each build also takes over the write-ahead logs of the other.
-  for (const auto& name : voters)
+  const auto fill_log_of = [&](const std::string& name) {
+    // A voter keeps changes in memory until it has enough of them.
+    REQUIRE(eventually(4 * in_time, [&] {
+      std::error_code missing;
+      const auto log = std::filesystem::path{cluster.nodes().dir(name)} / "state.db-wal";
+      if (std::filesystem::file_size(log, missing) > 0 && !missing)
+        return true;
+      states.change();
+      return false;
+    }));
+  };
+  for (const auto& name : voters) {
+    fill_log_of(name);
     cluster.downgrade(name, ending::killed);
+  }
   check_and_change();
-  for (const auto& name : voters)
+  for (const auto& name : voters) {
+    fill_log_of(name);
     cluster.upgrade(name, ending::killed);
+  }
   check_and_change();
 
   check_raise(cluster, level);
