@@ -115,7 +115,7 @@ void host_actor::look_for_stall(instance& running) {
   if (!stall)
     return;
   if (!was_stalled)
-    new_stalls_.push_back(local_actor_id{running.actor->id()});
+    new_stalls_.insert(new_stalls_.end(), local_actor_id{running.actor->id()});
   auto& keys = stalled_[running.meter->type()];
   keys.insert(std::ranges::upper_bound(keys, *stall, &stalled_key::comes_before), *stall);
   keys.resize(std::min(keys.size(), max_busy_keys));

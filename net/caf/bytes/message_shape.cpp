@@ -27,7 +27,7 @@ std::string message_shape::text([[maybe_unused]] caf::actor_system& sys) const {
   for (std::size_t i = 0; i < std::min(size_, first_.size()); ++i) {
 #if CAF_VERSION_MAJOR < 1
     const auto& [type, atom] = first_[i];
-    const auto name = atom != caf::atom_value{} ? to_string(atom) : sys.types().portable_name(type);
+    const auto name = atom != caf::atom("") ? to_string(atom) : sys.types().portable_name(type);
 #else
     const auto name = caf::query_type_name(first_[i]);
 #endif

@@ -27,13 +27,13 @@ private:
 #if CAF_VERSION_MAJOR < 1
   struct element {
     caf::rtti_pair type{};
-    caf::atom_value atom{};
+    caf::atom_value atom = caf::atom("");
   };
 #else
   using element = caf::type_id_t;
 #endif
 
-  std::array<element, 4> first_{};
+  std::array<element, 4> first_{}; // NOLINT(bugprone-invalid-enum-default-initialization)
   std::size_t size_ = 0;
 };
 
