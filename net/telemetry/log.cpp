@@ -143,29 +143,39 @@ void write(spdlog::logger& to, const line& what, std::uint64_t lost) noexcept {
   }
 }
 
+/// REQUIRES: a line waits, and no other thread writes.
+void write_first(queue& all, std::unique_lock<std::mutex>& guard) {
+  auto next = std::move(all.waiting.front());
+  all.waiting.pop_front();
+  all.bytes -= next.text.size() + line_bytes;
+  const auto lost = std::exchange(all.dropped, 0);
+  const auto last = all.waiting.empty();
+  auto* to = target.load();
+  all.writing = true;
+  guard.unlock();
+  write(*to, next, lost);
+  if (last)
+    to->flush();
+  guard.lock();
+  all.writing = false;
+  all.changed.notify_all();
+}
+
 void run(queue& all) {
   ::pthread_setname_np(::pthread_self(), "px.log");
   std::unique_lock guard{all.mutex};
-  for (;;) {
-    if (!all.changed.wait_for(guard, linger, [&all] { return !all.waiting.empty(); })) {
-      all.running = false;
-      return;
-    }
-    auto next = std::move(all.waiting.front());
-    all.waiting.pop_front();
-    all.bytes -= next.text.size() + line_bytes;
-    const auto lost = std::exchange(all.dropped, 0);
-    const auto last = all.waiting.empty();
-    auto* to = target.load();
-    all.writing = true;
-    guard.unlock();
-    write(*to, next, lost);
-    if (last)
-      to->flush();
-    guard.lock();
-    all.writing = false;
-    all.changed.notify_all();
-  }
+  while (all.changed.wait_for(guard, linger, [&all] { return !all.waiting.empty(); }))
+    write_first(all, guard);
+  all.running = false;
+}
+
+/// For a process that has no memory left for a thread's stack, whose lines matter most. They go
+/// on waiting only if stderr would block, or has lost its reader.
+void write_without_thread(queue& all, std::unique_lock<std::mutex>& guard) {
+  pollfd output{STDERR_FILENO, POLLOUT, 0};
+  while (!all.waiting.empty() && ::poll(&output, 1, 0) > 0 && output.revents == POLLOUT)
+    write_first(all, guard);
+  all.running = false;
 }
 
 void use(std::shared_ptr<spdlog::logger> what) {
@@ -222,7 +232,7 @@ bool log_wants(level how) noexcept {
 void queue_line(level how, std::string text, bool is_json) noexcept {
   try {
     auto& all = the_queue();
-    std::lock_guard guard{all.mutex};
+    std::unique_lock guard{all.mutex};
     all.bytes += text.size() + line_bytes;
     all.waiting.push_back({spdlog::log_clock::now(), how, std::move(text), is_json});
     while (all.bytes > max_bytes && all.waiting.size() > 1) {
@@ -230,14 +240,15 @@ void queue_line(level how, std::string text, bool is_json) noexcept {
       all.waiting.pop_front();
       ++all.dropped;
     }
-    if (!all.running) {
-      // If there is no thread to be had, the next line tries again.
-      quiet_thread([&all] { run(all); }).detach();
-      all.running = true;
+    try {
+      if (!std::exchange(all.running, true))
+        quiet_thread([&all] { run(all); }).detach();
+    } catch (const std::exception&) {
+      write_without_thread(all, guard);
     }
     all.changed.notify_all();
   } catch (...) {
-    // No memory or no thread for a line must not stop a node.
+    // No memory for a line must not stop a node.
   }
 }
 

@@ -14,6 +14,7 @@
 #include <fcntl.h>
 #include <nlohmann/json.hpp>
 #include <poll.h>
+#include <pthread.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -277,6 +278,23 @@ TEST_CASE("a process that must not go on says why, on stderr and in the log") {
   CHECK(WIFSIGNALED(broken.status));
   CHECK(WTERMSIG(broken.status) == SIGABRT);
   CHECK(words.find("paxtor: broken invariant I0: 1 + 1 == 3 (") != words.npos);
+}
+
+TEST_CASE("log: a process without memory for a thread still logs, and never waits") {
+  const child process{[](int done) {
+    pthread_attr_t too_large;
+    ::pthread_attr_init(&too_large);
+    ::pthread_attr_setstacksize(&too_large, std::size_t{1} << 60U);
+    ::pthread_setattr_default_np(&too_large);
+    net::set_level(net::level::warn);
+    net::log(net::level::warn, "without a thread");
+    net::log(net::level::warn, "without a thread");
+    fill_stderr();
+    net::log(net::level::warn, "nobody reads this");
+    say(done);
+  }};
+  REQUIRE(process.heard());
+  CHECK(count(process.read_all(), "without a thread") == 2);
 }
 
 } // namespace logger_test
