@@ -4,7 +4,6 @@
 #include <atomic>
 #include <cstdlib>
 #include <exception>
-#include <filesystem>
 #include <fstream>
 #include <future>
 #include <limits>
@@ -17,6 +16,7 @@
 #include <paxtor/error.hpp>
 
 #include "net/links/hub.hpp"
+#include "net/telemetry/process_limits.hpp"
 
 namespace paxtor::actors {
 
@@ -50,19 +50,10 @@ rlim_t soft_limit(int resource) {
   return getrlimit(resource, &limit) == 0 ? limit.rlim_cur : 0;
 }
 
-/// False if the control group at `path`, or one above it, is near its pids.max.
-bool group_has_room(const std::string& mount, std::filesystem::path path, std::size_t threads) {
-  for (;; path = path.parent_path()) {
-    std::size_t most = 0;
-    std::size_t used = 0;
-    // "max" is no number, and no limit.
-    if (std::ifstream{mount + path.string() + "/pids.max"} >> most)
-      if (!(std::ifstream{mount + path.string() + "/pids.current"} >> used)
-          || used + threads > most)
-        return false;
-    if (!path.has_relative_path())
-      return true;
-  }
+/// False if the control group is near its pids.max.
+bool group_has_room(const std::string& group, std::size_t threads) {
+  const auto most = net::kernel_number(group + "/pids.max");
+  return !most || net::kernel_number(group + "/pids.current").value_or(*most) + threads <= *most;
 }
 
 /// True if no limit that this process can read is near. False says nothing.
@@ -74,21 +65,10 @@ bool has_ample_room(std::size_t threads) {
       || running + threads > soft_limit(RLIMIT_NPROC) || soft_limit(RLIMIT_AS) != RLIM_INFINITY
       || soft_limit(RLIMIT_DATA) != RLIM_INFINITY)
     return false;
-  std::ifstream groups{"/proc/self/cgroup"};
-  const std::string version_1 = ":pids:";
-  std::string mount = "/sys/fs/cgroup";
-  std::string path;
-  for (std::string line; std::getline(groups, line);) {
-    if (const auto at = line.find(version_1); at != std::string::npos) {
-      mount += "/pids";
-      path = line.substr(at + version_1.size());
-      break;
-    }
-    if (line.starts_with("0::"))
-      path = line.substr(3);
-  }
-  return !path.empty() && std::ifstream{mount + "/cgroup.procs"}.is_open()
-         && group_has_room(mount, path, threads);
+  const auto groups = net::control_groups("pids");
+  return !groups.empty() && std::ifstream{groups.back() + "/cgroup.procs"}.is_open()
+         && std::ranges::all_of(
+           groups, [threads](const std::string& group) { return group_has_room(group, threads); });
 }
 
 caf::error check_descriptors() {

@@ -20,6 +20,9 @@ struct release_policies {
   /// Moves and passivation wait for all that an instance and its children wait for, and not only
   /// for the replies that it owes.
   bool waits_for_all_work = true;
+  /// A raised `handle_buffer` is no limit of a mailbox, and the content of a local message counts
+  /// only while memory is short.
+  bool mailboxes_follow_memory = true;
 };
 
 /// `written_for` is that node option. If it is empty, the version counts that the program has asked

@@ -175,7 +175,7 @@ void add_singletons(page& to, const metrics_sources& from) {
            "Messages buffered in a handle until their singleton was running",
            static_cast<double>(from.names.waited()));
   to.count("paxtor_handle_messages_dropped_total",
-           "One-way messages that a handle refused or dropped",
+           "One-way messages that a handle, mailbox or link dropped",
            static_cast<double>(from.names.dropped()));
   to.count("paxtor_handle_messages_lost_total",
            "One-way messages that were in flight when a link closed",

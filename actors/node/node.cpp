@@ -330,9 +330,9 @@ caf::expected<std::uint16_t> node::start_hub(const session::hello_frame& hello) 
   net::hub_options options;
   options.self = hello;
   options.member_secret = make_secret();
-  options.on_late_message = [names = std::weak_ptr{names_}] {
+  options.on_dropped = [names = std::weak_ptr{names_}](const char* log_line) {
     if (const auto table = names.lock())
-      table->count_late();
+      table->count_dropped(log_line);
   };
   for (const auto& one : plan_.voters)
     if (one.name != plan_.options.name)

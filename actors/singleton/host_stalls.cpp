@@ -99,6 +99,8 @@ std::optional<stalled_key> host_actor::stall_of(const instance& running, std::ui
 
 void host_actor::look_for_stall(instance& running) {
   auto& traffic = *running.traffic;
+  if (running.limit && running.state->group() != 0)
+    running.limit->count_children();
   const bool has_work = !net::waits_for_message(running.actor) || traffic.has_open_requests()
                         || (running.limit && running.limit->has_unhandled())
                         || (traffic.is_probing() && traffic.arrivals() > 0);

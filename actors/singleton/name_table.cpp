@@ -8,7 +8,7 @@
 
 #include <paxtor/error.hpp>
 
-#include "actors/common/usable_memory.hpp"
+#include "actors/common/adoptions.hpp"
 #include "actors/durable/once_relay.hpp"
 #include "actors/singleton/singleton_proxy.hpp"
 #include "libpaxtor/base/codec.hpp"
@@ -263,11 +263,15 @@ void name_table::count_dropped(const term& name, std::uint64_t messages, const s
                    {{"name", name.text()}, {"messages", messages}, {"total", total}, {"why", why}});
 }
 
-void name_table::count_late() {
+void name_table::on_handle_changed(std::uint64_t held_before, std::uint64_t held) {
+  const auto before = bytes_in_handles_.fetch_add(held - held_before);
+  net::memory_gauge::on_queue_changed(before, before + held - held_before);
+}
+
+void name_table::count_dropped(const char* log_line) {
   const auto total = ++dropped_;
   std::lock_guard guard{log_mutex_};
-  dropped_log_.log(net::level::warn, "dropped a message that arrived after its instance had ended",
-                   {{"total", total}});
+  dropped_log_.log(net::level::warn, log_line, {{"total", total}});
 }
 
 std::shared_ptr<const net::mailbox_settings> name_table::mailbox_settings() {
@@ -276,9 +280,9 @@ std::shared_ptr<const net::mailbox_settings> name_table::mailbox_settings() {
     if (const auto table = weak.lock())
       table->count_dropped(term::from_canonical(key), count, why);
   };
-  static const auto memory = usable_memory();
+  const session::backlog_bound bound{buffer_bytes_, !policies_.mailboxes_follow_memory};
   return std::make_shared<net::mailbox_settings>(
-    net::mailbox_settings{{memory, buffer_bytes()}, on_dropped});
+    net::mailbox_settings{bound, on_dropped, children_of});
 }
 
 void name_table::close(const caf::error& why) {

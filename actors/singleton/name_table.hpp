@@ -114,6 +114,12 @@ public:
   /// For durable messages. It does not keep this table alive.
   [[nodiscard]] std::shared_ptr<const message_post> poster();
 
+  /// Whether memory allows one more message in a handle that holds so many bytes.
+  [[nodiscard]] bool has_memory_for(session::backlog_allowance memory, std::uint64_t held) const {
+    return session::backlog_bound{buffer_bytes_}.handle_fits(memory, held, bytes_in_handles_);
+  }
+  void on_handle_changed(std::uint64_t held_before, std::uint64_t held);
+
   void count_waited() { waited_.fetch_add(1, std::memory_order_relaxed); }
   /// Messages that had to wait for their singleton.
   [[nodiscard]] std::uint64_t waited() const { return waited_.load(std::memory_order_relaxed); }
@@ -121,8 +127,8 @@ public:
   void count_dropped(const term& name, std::uint64_t messages, const std::string& why);
   /// For this node's host. The messages that its instances have no room for count as dropped here.
   [[nodiscard]] std::shared_ptr<const net::mailbox_settings> mailbox_settings();
-  /// Counts a message from another node to an instance that has ended.
-  void count_late();
+  /// Counts and logs one such message that has no key.
+  void count_dropped(const char* log_line);
   [[nodiscard]] std::uint64_t dropped() const { return dropped_.load(std::memory_order_relaxed); }
   /// Messages that were on their way when a link ended.
   [[nodiscard]] std::uint64_t lost() const { return lost_.load(std::memory_order_relaxed); }
@@ -147,6 +153,7 @@ private:
   std::mutex log_mutex_;
   net::log_limiter dropped_log_;
   net::log_limiter lost_log_;
+  std::atomic<std::uint64_t> bytes_in_handles_{0};
   std::atomic<std::uint64_t> waited_{0};
   std::atomic<std::uint64_t> dropped_{0};
   std::atomic<std::uint64_t> lost_{0};

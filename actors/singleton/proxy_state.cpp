@@ -31,6 +31,10 @@ constexpr std::size_t messages_per_part = 1024;
 /// during a back-off, and no `handle_buffer` would bound that.
 constexpr std::size_t max_lent_bytes = std::size_t{64} << 10;
 
+/// A handle drops a call so long after its deadline, when its caller has had CAF's timeout.
+/// Searches for such calls read all that waits, and are at least as far apart.
+constexpr std::chrono::milliseconds late_call_pause{250};
+
 /// False: it is no request, so nobody can be told.
 bool answer_with(const caf::error& why, caf::mailbox_element& what, net::executor* context) {
   if (!what.sender || !what.mid.is_request())
@@ -66,7 +70,13 @@ proxy_state::proxy_state(term name, registry::singleton_spec spec, std::set<std:
       table_(std::move(table)),
       is_sender_of_replies_(table_->policies().handle_is_sender) {}
 
-proxy_state::~proxy_state() = default;
+proxy_state::~proxy_state() {
+  set_waiting_bytes(0);
+}
+
+void proxy_state::set_waiting_bytes(std::uint64_t bytes) {
+  table_->on_handle_changed(std::exchange(waiting_bytes_, bytes), bytes);
+}
 
 void proxy_state::discard(messages dropped) {
   if (!dropped.empty())
@@ -75,7 +85,7 @@ void proxy_state::discard(messages dropped) {
 
 auto proxy_state::take_first() -> waiting_message {
   auto first = waiting_.take_first();
-  waiting_bytes_ -= first.bytes;
+  set_waiting_bytes(waiting_bytes_ - first.bytes);
   return first;
 }
 
@@ -116,11 +126,10 @@ bool proxy_state::answer_whereis(const caf::mailbox_element& request, net::execu
 }
 
 bool proxy_state::pass_by_link(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
-                               net::executor* context, std::size_t bytes) {
+                               net::executor* context, std::size_t bytes, bool has_waited) {
   auto& link = static_cast<net::remote_requests&>(*by_->get());
-  if (const bool wanted = link.wants_sizes(); wanted != measures_.load(std::memory_order_relaxed))
-    measures_.store(wanted, std::memory_order_relaxed);
-  return link.pass_on(what, to, context, bytes);
+  set_measures(link.wants_sizes());
+  return link.pass_on(what, to, context, bytes, has_waited);
 }
 
 bool proxy_state::pass_waiting(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
@@ -130,7 +139,39 @@ bool proxy_state::pass_waiting(caf::actor_control_block* to, caf::mailbox_elemen
     table_->count_dropped(name_, 1, "the sender of a waiting request has ended");
     return true;
   }
-  return pass_to(to, what, nullptr, bytes - waiting_message_bytes);
+  return pass_to(to, what, nullptr, bytes - waiting_message_bytes, true);
+}
+
+void proxy_state::refuse_late_calls() {
+  std::unique_lock guard{mutex_};
+  const auto now = net::deadline_now();
+  if (now < next_sweep_)
+    return;
+  next_sweep_ = session::no_deadline;
+  auto late = waiting_.take_if([&](const waiting_message& message) {
+    const bool is_late = message.deadline <= now - late_call_pause;
+    if (!is_late && message.deadline != session::no_deadline)
+      next_sweep_ = std::min(next_sweep_, std::max(message.deadline, now) + late_call_pause);
+    return is_late;
+  });
+  for (const auto& message : late)
+    set_waiting_bytes(waiting_bytes_ - message.bytes);
+  // The resolver may find that nothing waits any more, and then it must be asked anew.
+  asked_ = asked_ && !waiting_.empty();
+  guard.unlock();
+  bounce_all(std::move(late),
+             make_error(errc::overloaded, "the request has waited too long for " + name_.text()
+                                            + " to start, and has not run: see paxtor why"));
+}
+
+caf::error proxy_state::lack_of_room(session::backlog_allowance memory) const {
+  const bool has_memory = table_->has_memory_for(memory, waiting_bytes_);
+  if (has_memory && waiting_bytes_ < table_->buffer_bytes())
+    return {};
+  return make_error(errc::overloaded,
+                    std::to_string(waiting_.size()) + " messages wait for " + name_.text()
+                      + " and fill its handle: reduce the send rate, or "
+                      + (has_memory ? "raise handle_buffer" : "give this process more memory"));
 }
 
 void proxy_state::wait_or_refuse(caf::mailbox_element_ptr what, net::executor* context) {
@@ -143,6 +184,9 @@ void proxy_state::wait_or_refuse(caf::mailbox_element_ptr what, net::executor* c
   // Not under the mutex: this runs the user's `inspect`.
   const auto bytes = waiting_message_bytes + net::content_bytes(*what);
   auto origin = origin_of(table_->system(), *what);
+  const auto deadline = net::deadline_of(*what);
+  const auto memory = net::memory_gauge::allowance();
+  refuse_late_calls();
   caf::error why;
   {
     std::lock_guard guard{mutex_};
@@ -154,18 +198,18 @@ void proxy_state::wait_or_refuse(caf::mailbox_element_ptr what, net::executor* c
     }
     if (closed_) {
       why = closed_;
-    } else if (waiting_bytes_ >= table_->buffer_bytes()) {
-      why = make_error(errc::overloaded,
-                       std::to_string(waiting_.size()) + " messages wait for " + name_.text()
-                         + " and fill its handle: reduce the send rate, or raise handle_buffer");
+    } else if (auto full = lack_of_room(memory)) {
+      why = std::move(full);
       if (net::is_lost_silently(*what) && !std::exchange(has_overflowed_, true))
         table_->tell({proxy_news::kind::wanted, shared_from_this()});
     } else {
       const bool is_request = net::wants_answer(*what);
       const bool is_news = origin.held_request && !std::exchange(told_of_singleton_, true);
-      waiting_.push(
-        {std::move(what), bytes, is_request, origin.actor, std::move(origin.held_request)});
-      waiting_bytes_ += bytes;
+      waiting_.push({std::move(what), bytes, is_request, origin.actor,
+                     std::move(origin.held_request), deadline});
+      if (deadline != session::no_deadline)
+        next_sweep_ = std::min(next_sweep_, deadline + late_call_pause);
+      set_waiting_bytes(waiting_bytes_ + bytes);
       table_->count_waited();
       if (!std::exchange(asked_, true) || is_news)
         table_->tell({proxy_news::kind::wanted, shared_from_this()});
@@ -249,7 +293,7 @@ void proxy_state::let_pass(session::passage_for senders) {
            && pass_waiting(held_.get(), message.element, message.bytes);
   });
   for (const auto& message : passed)
-    waiting_bytes_ -= message.bytes;
+    set_waiting_bytes(waiting_bytes_ - message.bytes);
   asked_ = asked_ && !waiting_.empty();
   if (offered > messages_per_part)
     table_->tell({proxy_news::kind::wanted, shared_from_this()});
@@ -331,7 +375,7 @@ void proxy_state::settle_loan(bool is_returned) {
       use_up_first();
   } else {
     gone = waiting_.on_taken();
-    waiting_bytes_ -= gone->bytes;
+    set_waiting_bytes(waiting_bytes_ - gone->bytes);
   }
   asked_ = asked_ && !is_used_up;
   if (const auto why = closed_) {
@@ -440,7 +484,7 @@ void proxy_state::refuse(const caf::error& why) {
     std::lock_guard guard{mutex_};
     refused = waiting_.take_all();
     for (const auto& message : refused)
-      waiting_bytes_ -= message.bytes;
+      set_waiting_bytes(waiting_bytes_ - message.bytes);
     asked_ = has_overflowed_ = false;
   }
   bounce_all(std::move(refused), why);
@@ -454,7 +498,7 @@ void proxy_state::refuse_requests_of(const net::actor_set& callers, const caf::e
       return message.element->mid.is_request() && callers.contains(message.element->sender.get());
     });
     for (const auto& message : refused)
-      waiting_bytes_ -= message.bytes;
+      set_waiting_bytes(waiting_bytes_ - message.bytes);
   }
   bounce_all(std::move(refused), why);
 }

@@ -157,6 +157,7 @@ private:
     /// These two are its message_origin.
     caf::actor_id sender;
     std::shared_ptr<detail::instance_state> held_request;
+    time_point deadline;
   };
   using messages = std::list<waiting_message>;
 
@@ -166,7 +167,8 @@ private:
   void bounce_all(messages refused, const caf::error& why);
   /// False: it has ended, or the link to its node is down, and `what` is as it was.
   [[nodiscard]] bool pass_to(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
-                             net::executor* context, std::size_t bytes = 0) {
+                             net::executor* context, std::size_t bytes = 0,
+                             bool has_waited = false) {
     if (what->mid.is_request() && what->content().match_elements<detail::whereis_atom>())
       return answer_whereis(*what, context);
     if (!missing_.empty() && refuse_missing(*what, context))
@@ -176,22 +178,32 @@ private:
     if (is_sender_of_replies_ && !net::is_call(*what))
       expect_reply(*what, *to);
     if (by_)
-      return pass_by_link(to, what, context, bytes);
-    if (!limit_ || limit_->admit(what, {bytes, net::deadline_of(*what)}, context))
+      return pass_by_link(to, what, context, bytes, has_waited);
+    set_measures(limit_ && limit_->wants_sizes());
+    if (!limit_ || limit_->admit(what, {bytes, net::deadline_of(*what), has_waited}, context))
       net::pass_on(std::move(what), to, context, traffic_.get());
     return true;
+  }
+  void set_measures(bool wanted) {
+    if (wanted != measures_.load(std::memory_order_relaxed))
+      measures_.store(wanted, std::memory_order_relaxed);
   }
   /// False: the instance has ended, and the request must wait for the next one.
   [[nodiscard]] bool answer_whereis(const caf::mailbox_element& request, net::executor* context);
   /// I35. True: the target's interface lacks this message, and its sender has been told.
   [[nodiscard]] bool refuse_missing(caf::mailbox_element& message, net::executor* context);
   [[nodiscard]] bool pass_by_link(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
-                                  net::executor* context, std::size_t bytes);
+                                  net::executor* context, std::size_t bytes, bool has_waited);
   /// The same for what has waited. A request whose sender has ended meanwhile counts as
   /// passed, and stays in `what`.
   [[nodiscard]] bool pass_waiting(caf::actor_control_block* to, caf::mailbox_element_ptr& what,
                                   std::size_t bytes);
   void wait_or_refuse(caf::mailbox_element_ptr what, net::executor* context);
+  /// Calls whose deadline has passed would never run, and must not keep others out.
+  void refuse_late_calls();
+  /// These two need the mutex. An empty result: one more message has room.
+  [[nodiscard]] caf::error lack_of_room(session::backlog_allowance memory) const;
+  void set_waiting_bytes(std::uint64_t bytes);
   /// True if the way is direct now.
   bool pass_part();
   /// REQUIRES: the mutex is held, and a message waits.
@@ -217,7 +229,7 @@ private:
   caf::weak_actor_ptr front_;
   std::shared_ptr<net::instance_traffic> traffic_;
   std::shared_ptr<net::mailbox_limit> limit_;
-  /// What the link's `wants_sizes` has said last, for senders that are not inside yet.
+  /// What `wants_sizes` has said last, for senders that are not inside yet.
   std::atomic<bool> measures_ = false;
   /// The signatures of this handle that the target does not have. Changed like `by_`.
   std::vector<std::string> missing_;
@@ -230,6 +242,8 @@ private:
   caf::strong_actor_ptr held_;
   session::waiting_messages<waiting_message> waiting_;
   std::uint64_t waiting_bytes_ = 0;
+  /// When `refuse_late_calls` has work.
+  time_point next_sweep_ = session::no_deadline;
   /// C6: the latest hint that found no target, as when a first call is answered before its handle
   /// has come. It starts no singleton.
   caf::mailbox_element_ptr hint_;

@@ -33,7 +33,7 @@ caf::actor spawn_hub(caf::actor_system& sys, std::shared_ptr<peer_table> peers,
     }
   }
   const std::weak_ptr<peer_table> table = peers;
-  const auto on_late = options.on_late_message;
+  const auto on_dropped = options.on_dropped;
   caf::actor hub = spawn_own_thread<hub_actor>(sys, std::move(peers), std::move(options),
                                                std::move(tls), broker_of(sys));
   const auto link_to = [address = hub.address()](std::uint64_t node, const std::string& where) {
@@ -48,13 +48,13 @@ caf::actor spawn_hub(caf::actor_system& sys, std::shared_ptr<peer_table> peers,
     return linked_member{found->hello.node_name, found->hello.ttl_us};
   };
   if (auto* links = links_module::of(sys))
-    links->set_hub([table, link_to, on_late, find_linked] {
+    links->set_hub([table, link_to, on_dropped, find_linked] {
       const auto known = table.lock();
       if (!known)
         return hub_contact{};
       const auto self = known->self();
       return hub_contact{
-        known->member_secrets(), self.node.value, self.endpoint, link_to, on_late, find_linked};
+        known->member_secrets(), self.node.value, self.endpoint, link_to, on_dropped, find_linked};
     });
   return hub;
 }

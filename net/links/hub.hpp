@@ -36,8 +36,8 @@ struct hub_options {
   session::hello_frame self;
   /// For its hellos while it is a voter.
   std::string member_secret;
-  /// As in `hub_contact`. The broker's thread calls it.
-  std::function<void()> on_late_message;
+  /// As in `hub_contact`. Any thread calls it.
+  std::function<void(const char* log_line)> on_dropped;
   /// Other nodes to stay connected with: the initial voters (name and address), this node left out.
   /// Once it is known who votes, these take their place.
   struct target {

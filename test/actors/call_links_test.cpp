@@ -24,6 +24,7 @@
 #include "net/caf/runtime/reply_sender.hpp"
 #include "net/caf/runtime/version.hpp"
 #include "test/actors/net_help.hpp"
+#include "test/actors/scarce_memory.hpp"
 
 namespace call_links_test {
 
@@ -215,10 +216,10 @@ TEST_CASE("a full link refuses requests, counts dropped messages, and then recov
   reply_to(in(x.instance).next(), caf::make_message(x.front));
   const auto front_proxy = value_of<caf::strong_actor_ptr>(x.answer(1));
   constexpr std::size_t size = 1 << 20;
+  const ::test::scarce_memory memory{4 * size};
   const auto dropped = std::make_shared<std::atomic<std::uint64_t>>();
   const auto settings = std::make_shared<const net::mailbox_settings>(net::mailbox_settings{
-    {16 * size, session::default_handle_buffer},
-    [dropped](const auto&, std::uint64_t count, const auto&) { *dropped += count; }});
+    {}, [dropped](const auto&, std::uint64_t count, const auto&) { *dropped += count; }});
   const auto link =
     make_passive<net::remote_requests>(*x.relay->home_system, x.host_proxy, true, settings);
   auto& handle = dynamic_cast<net::remote_requests&>(*link->get());
@@ -231,6 +232,7 @@ TEST_CASE("a full link refuses requests, counts dropped messages, and then recov
   // The messages wait for this node's broker, or else in the wire.
   for (const bool own_broker_stalls : {true, false}) {
     *dropped = 0;
+    CHECK_FALSE(handle.wants_sizes());
     std::promise<void> go_on;
     net::links_module::of(*(own_broker_stalls ? x.relay : x.host)->home_system)
       ->loop()
@@ -238,7 +240,7 @@ TEST_CASE("a full link refuses requests, counts dropped messages, and then recov
     const auto known_bytes = own_broker_stalls ? size : 0;
     for (std::uint64_t i = 0; i < count; ++i)
       pass({}, known_bytes);
-    CHECK(handle.wants_sizes() == own_broker_stalls);
+    CHECK((handle.wants_sizes() || !own_broker_stalls));
     for (const auto id : {caf::make_message_id(2), x.id_of(3)})
       pass(id, known_bytes);
     for (int i = 0; i < 2; ++i)

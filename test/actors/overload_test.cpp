@@ -2,8 +2,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <filesystem>
-#include <fstream>
 #include <future>
 #include <mutex>
 #include <numeric>
@@ -11,13 +9,10 @@
 #include <thread>
 #include <vector>
 
-#include <unistd.h>
-
 #include <caf/io/network/default_multiplexer.hpp>
 
 #include <paxtor/durable.hpp>
 
-#include "actors/common/usable_memory.hpp"
 #include "net/caf/remoting/modules.hpp"
 #include "net/caf/runtime/error_marks.hpp"
 #include "net/caf/runtime/mailbox_limit.hpp"
@@ -364,12 +359,12 @@ TEST_CASE_FIXTURE(world, "messages that wait for a stalled broker count with the
   });
   for (int number = 0; number < 1000; ++number)
     caf::anon_send(held.handle, number, std::string(10'000, 'x'));
-  CHECK(paxtor::net::backlog::all_bytes() > 6 * mebibyte);
+  CHECK(paxtor::net::memory_gauge::all_backlogs() > 6 * mebibyte);
   go_on.set_value();
   release();
   CHECK(held.read().ok());
   CHECK(ran() == first(1000));
-  CHECK(eventually([] { return paxtor::net::backlog::all_bytes() == 0; }));
+  CHECK(eventually([] { return paxtor::net::memory_gauge::all_backlogs() == 0; }));
 }
 
 TEST_CASE_FIXTURE(world, "not_delivered from a later step reaches the caller as outcome_unknown") {
@@ -387,38 +382,6 @@ TEST_CASE_FIXTURE(world, "not_delivered from a later step reaches the caller as 
   const auto refusal = net::corrected_reply(net::instance_is_ending());
   CHECK(paxtor::code_of(refusal) == errc::not_delivered);
   CHECK(paxtor::code_of(net::corrected_reply(refusal)) == errc::outcome_unknown);
-}
-
-TEST_CASE("all backlogs of a process share one bound, and give their room back") {
-  namespace net = paxtor::net;
-  const auto settings = std::make_shared<net::mailbox_settings>(
-    net::mailbox_settings{{16 * mebibyte, paxtor::session::default_handle_buffer}, {}});
-  const net::backlog::share small{new net::backlog{"1", settings}, mebibyte};
-  net::backlog::share large{new net::backlog{"2", settings}, 3 * mebibyte};
-  CHECK(large.get()->has_room());
-  auto copy = large;
-  CHECK_FALSE(small.get()->has_room());
-  copy = {};
-  large = {};
-  CHECK(small.get()->has_room());
-}
-
-TEST_CASE("the usable memory is the least limit of the control groups") {
-  namespace fs = std::filesystem;
-  const auto root = fs::temp_directory_path() / ("paxtor-memory-" + std::to_string(getpid()));
-  const auto write = [&root](const char* path, const char* text) {
-    fs::create_directories((root / path).parent_path());
-    std::ofstream{root / path} << text;
-  };
-  CHECK(paxtor::actors::usable_memory(root) > 100 * mebibyte);
-  write("proc/self/cgroup", "4:memory:/docker/1\n0::/a/b/c\n");
-  write("sys/fs/cgroup/a/b/c/memory.max", "max\n");
-  write("sys/fs/cgroup/a/b/memory.max", "5000\n");
-  write("sys/fs/cgroup/a/memory.max", "7000\n");
-  CHECK(paxtor::actors::usable_memory(root) == 5000);
-  write("sys/fs/cgroup/memory/memory.limit_in_bytes", "4000\n");
-  CHECK(paxtor::actors::usable_memory(root) == 4000);
-  fs::remove_all(root);
 }
 
 TEST_CASE_FIXTURE(world, "a reply waits for its save, and not for the requests behind it") {

@@ -1,7 +1,6 @@
-// How much may wait in one process.
+// What `handle_buffer` adds to the memory's allowance.
 
 #include <cstdint>
-#include <vector>
 
 #include <doctest/doctest.h>
 
@@ -12,47 +11,55 @@ namespace backlog_bound_test {
 using namespace paxtor::session;
 
 constexpr std::uint64_t mib = 1 << 20;
+constexpr backlog_allowance ample{};
+constexpr backlog_allowance scarce{mib};
+constexpr backlog_allowance exhausted{0};
 
-/// The MiB that wait when each key has got messages of 1 MiB in turn, until all were refused.
-std::uint64_t flooded(const backlog_bound& bound, std::size_t keys) {
-  std::vector<std::uint64_t> queues(keys);
-  std::uint64_t all = 0;
-  for (std::uint64_t before = 1; before != all;) {
-    before = all;
-    for (auto& queue : queues)
-      if (bound.has_room(queue, all)) {
-        queue += mib;
-        all += mib;
-      }
+TEST_CASE("with the default handle_buffer, only memory limits a mailbox") {
+  for (const bool is_exact : {false, true}) {
+    const backlog_bound bound{default_handle_buffer, is_exact};
+    CHECK_FALSE(bound.counts_local_content());
+    CHECK_FALSE(bound.buffer_is_full(true, 10'000 * mib));
+    CHECK(bound.mailbox_fits(ample, true, 10'000 * mib));
+    CHECK(bound.mailbox_fits(scarce, true, mib - 1));
+    CHECK_FALSE(bound.mailbox_fits(scarce, true, mib));
+    CHECK(bound.mailbox_fits(exhausted, true, 0));
+    CHECK_FALSE(bound.mailbox_fits(exhausted, true, 1));
   }
-  return all / mib;
-}
-
-TEST_CASE("backlogs share half of the memory, and one key gets half of that") {
-  const backlog_bound bound{820 * mib, default_handle_buffer};
-  CHECK(flooded(bound, 1) == 205);
-  CHECK(flooded(bound, 40) == 400);
-  CHECK(bound.has_room(mib, 400 * mib));
-  CHECK(bound.has_room(0, 900 * mib));
-  CHECK_FALSE(bound.limits_each_mailbox());
-  CHECK(bound.wire_has_room(204 * mib));
-  CHECK_FALSE(bound.wire_has_room(205 * mib));
 }
 
 TEST_CASE("a lowered handle_buffer limits each mailbox, and a raised one makes room") {
-  const backlog_bound lowered{400 * mib, mib};
-  CHECK(lowered.limits_each_mailbox());
-  CHECK(lowered.mailbox_has_room(true, 4 * mib - 1, 0));
-  CHECK_FALSE(lowered.mailbox_has_room(true, 4 * mib, 0));
-  CHECK(lowered.mailbox_has_room(false, 64 * mib - 1, 0));
-  CHECK_FALSE(lowered.mailbox_has_room(false, 64 * mib, 0));
-  CHECK(flooded(lowered, 1) == 100);
-  const backlog_bound raised{100 * mib, 32 * mib};
-  CHECK(raised.mailbox_has_room(true, 1000 * mib, 1000 * mib));
-  CHECK_FALSE(raised.mailbox_has_room(true, 1000 * mib, 4000 * mib));
-  CHECK(flooded(raised, 1) == (4 + 64) * 32);
-  CHECK(raised.wire_has_room(255 * mib));
-  CHECK_FALSE(raised.wire_has_room(256 * mib));
+  const backlog_bound lowered{mib};
+  CHECK_FALSE(lowered.buffer_is_full(true, 4 * mib - 1));
+  CHECK(lowered.buffer_is_full(true, 4 * mib));
+  CHECK_FALSE(lowered.buffer_is_full(false, 64 * mib - 1));
+  CHECK(lowered.buffer_is_full(false, 64 * mib));
+  CHECK_FALSE(lowered.mailbox_fits(scarce, true, mib));
+  CHECK_FALSE(lowered.counts_local_content());
+
+  const backlog_bound raised{32 * mib};
+  CHECK_FALSE(raised.buffer_is_full(true, 10'000 * mib));
+  CHECK(raised.mailbox_fits(scarce, true, 128 * mib - 1));
+  CHECK_FALSE(raised.mailbox_fits(scarce, true, 128 * mib));
+  CHECK(raised.mailbox_fits(scarce, false, 128 * mib));
+  CHECK(raised.handle_fits(scarce, 20 * mib, 20 * mib));
+  CHECK_FALSE(raised.mailbox_fits(exhausted, true, 1));
+  CHECK_FALSE(raised.handle_fits(exhausted, mib, mib));
+}
+
+TEST_CASE("for a program of 0.5, a raised handle_buffer is a limit too") {
+  const backlog_bound bound{32 * mib, true};
+  CHECK(bound.counts_local_content());
+  CHECK_FALSE(bound.buffer_is_full(true, 128 * mib - 1));
+  CHECK(bound.buffer_is_full(true, 128 * mib));
+}
+
+TEST_CASE("when only the reserve is left, all handles count as one") {
+  const backlog_bound bound;
+  CHECK(bound.handle_fits(scarce, mib - 1, 100 * mib));
+  CHECK_FALSE(bound.handle_fits(scarce, mib, mib));
+  CHECK(bound.handle_fits(exhausted, 1, mib - 1));
+  CHECK_FALSE(bound.handle_fits(exhausted, 0, mib));
 }
 
 } // namespace backlog_bound_test

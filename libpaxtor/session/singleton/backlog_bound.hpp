@@ -1,10 +1,11 @@
 #pragma once
 
 /// \file
-/// How much may wait in one process, in the mailboxes of instances and for links.
+/// What the option `handle_buffer` adds to the memory's allowance, for each kind of queue.
 
-#include <algorithm>
 #include <cstdint>
+
+#include "libpaxtor/session/singleton/memory_rule.hpp"
 
 namespace paxtor::session {
 
@@ -14,41 +15,52 @@ inline constexpr std::uint64_t default_handle_buffer = std::uint64_t{16} << 20U;
 inline constexpr std::uint64_t buffers_for_requests = 4;
 inline constexpr std::uint64_t buffers_for_one_way = 64;
 
-/// All queues share one bound, and each may grow until it is as long as the room that is left, as
-/// in the buffer of a network switch. So one flooded key gets half, and others still find room.
+/// Named handles send nothing more to a wire with so many unsent bytes, whatever the memory,
+/// because all keys of that host wait behind them.
+inline constexpr std::uint64_t max_wire_backlog = std::uint64_t{256} << 20U;
+
 class backlog_bound {
 public:
-  /// `memory`: what the process may use.
-  backlog_bound(std::uint64_t memory, std::uint64_t handle_buffer)
-      : total_(memory / 2), buffer_(handle_buffer) {
-    if (buffer_ > default_handle_buffer)
-      total_ = std::max(total_, 2 * (buffers_for_requests + buffers_for_one_way) * buffer_);
-  }
+  /// What all handles of a node may hold together when only the reserve is left. One message each
+  /// would be no bound, because they pass nothing on during an outage.
+  static constexpr std::uint64_t handles_in_reserve = std::uint64_t{1} << 20U;
 
-  /// `all` includes `queue`. An empty queue always has room for a message.
-  [[nodiscard]] bool has_room(std::uint64_t queue, std::uint64_t all) const {
-    return queue == 0 || queue + all < total_;
-  }
+  backlog_bound() = default;
+  /// `is_exact`: as in 0.5.0, any other buffer than the default is the limit of each mailbox.
+  explicit backlog_bound(std::uint64_t handle_buffer, bool is_exact = false)
+      : buffer_(handle_buffer), is_exact_(is_exact && handle_buffer != default_handle_buffer) {}
 
-  [[nodiscard]] bool limits_each_mailbox() const { return buffer_ < default_handle_buffer; }
+  /// Whether the content of a message within one process counts also while memory is ample.
+  [[nodiscard]] bool counts_local_content() const { return is_exact_; }
 
   /// A mailbox is two queues, so that a request can follow a flood of one-way messages.
-  [[nodiscard]] bool mailbox_has_room(bool is_request, std::uint64_t queue,
-                                      std::uint64_t all) const {
-    const auto most = (is_request ? buffers_for_requests : buffers_for_one_way) * buffer_;
-    return has_room(queue, all) && (!limits_each_mailbox() || queue < most);
+  [[nodiscard]] bool buffer_is_full(bool is_request, std::uint64_t queue) const {
+    return (is_exact_ || buffer_ < default_handle_buffer) && queue >= mailbox_bytes(is_request);
   }
 
-  /// For the bytes that the broker has written, and the socket has not taken.
-  [[nodiscard]] bool wire_has_room(std::uint64_t unsent) const {
-    return unsent < std::min(total_ / 2, max_wire_backlog);
+  [[nodiscard]] bool mailbox_fits(backlog_allowance memory, bool is_request,
+                                  std::uint64_t queue) const {
+    return memory.has_room(queue) || (is_promised(memory) && queue < mailbox_bytes(is_request));
   }
 
-  static constexpr std::uint64_t max_wire_backlog = std::uint64_t{256} << 20U;
+  /// The handle itself checks its `handle_buffer`. `all_handles` includes `queue`.
+  [[nodiscard]] bool handle_fits(backlog_allowance memory, std::uint64_t queue,
+                                 std::uint64_t all_handles) const {
+    if (memory.is_exhausted())
+      return all_handles < handles_in_reserve;
+    return memory.has_room(queue) || is_promised(memory);
+  }
 
 private:
-  std::uint64_t total_;
-  std::uint64_t buffer_;
+  [[nodiscard]] std::uint64_t mailbox_bytes(bool is_request) const {
+    return (is_request ? buffers_for_requests : buffers_for_one_way) * buffer_;
+  }
+  [[nodiscard]] bool is_promised(backlog_allowance memory) const {
+    return buffer_ > default_handle_buffer && !memory.is_exhausted();
+  }
+
+  std::uint64_t buffer_ = default_handle_buffer;
+  bool is_exact_ = false;
 };
 
 } // namespace paxtor::session

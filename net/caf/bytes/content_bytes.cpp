@@ -19,7 +19,9 @@ namespace {
 
 class byte_counter {
 public:
-  void count(const content& message, std::size_t index) { write_element(message, index, written_); }
+  bool count(const content& message, std::size_t index) {
+    return write_element(message, index, written_);
+  }
 
   [[nodiscard]] std::size_t bytes() const { return written_.size(); }
 
@@ -31,8 +33,8 @@ private:
 
 class byte_counter final : public counting_serializer {
 public:
-  void count(const content& message, std::size_t index) {
-    (void)caf::detail::global_meta_object(message.type_at(index))
+  bool count(const content& message, std::size_t index) {
+    return caf::detail::global_meta_object(message.type_at(index))
       .save(*this, message.cdata().at(index));
   }
 
@@ -42,18 +44,30 @@ public:
 
 #endif
 
+/// False: it has left something out.
+bool count_content(const content& message, byte_counter& counter) {
+  bool is_whole = true;
+  for (std::size_t index = 0; index < message.size(); ++index) {
+    try {
+      is_whole = counter.count(message, index) && is_whole;
+    } catch (...) {
+      is_whole = false; // The broker reports it, if the message goes to another node.
+    }
+  }
+  return is_whole;
+}
+
 } // namespace
 
 std::size_t content_bytes(const caf::mailbox_element& element) {
   byte_counter counter;
-  for (std::size_t index = 0; index < element.content().size(); ++index) {
-    try {
-      counter.count(element.content(), index);
-    } catch (...) {
-      continue; // The broker reports it, if the message goes to another node.
-    }
-  }
+  count_content(element.content(), counter);
   return counter.bytes();
+}
+
+bool is_known_to_fit(const caf::mailbox_element& element, std::size_t bytes) {
+  byte_counter counter;
+  return count_content(element.content(), counter) && counter.bytes() <= bytes;
 }
 
 } // namespace paxtor::net

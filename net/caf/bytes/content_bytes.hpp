@@ -11,4 +11,7 @@ namespace paxtor::net {
 /// serialized until that actor quits. An element that cannot be serialized counts as far as it can.
 [[nodiscard]] std::size_t content_bytes(const caf::mailbox_element& element);
 
+/// Whether all of the content can be measured, and has at most so many bytes.
+[[nodiscard]] bool is_known_to_fit(const caf::mailbox_element& element, std::size_t bytes);
+
 } // namespace paxtor::net

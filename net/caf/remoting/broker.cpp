@@ -33,6 +33,7 @@
 #include "net/caf/bytes/message_bytes.hpp"
 #include "net/caf/bytes/user_content.hpp"
 #include "net/caf/remoting/call_links.hpp"
+#include "net/caf/remoting/full_link.hpp"
 #include "net/caf/remoting/modules.hpp"
 #include "net/caf/remoting/remote_requests.hpp"
 #include "net/caf/remoting/wire.hpp"
@@ -168,10 +169,11 @@ private:
       hop.borrowed->enqueue(make_element(from, id, what, behind), context());
       return;
     }
-    if (is_full(hop.wire->connection, queue)) {
-      drop_elsewhere(from, what);
-      remote_requests::answered(from.get(), id);
-      return queue->turn_away(*make_element(from, id, what, behind), context());
+    if (is_full(hop.wire->peer, queue)
+        && refuse_for_link(*queue, *make_element(from, id, what, behind), to, context())) {
+      if (id.is_request())
+        remote_requests::answered(from.get(), id);
+      return drop_elsewhere(from, what);
     }
     if (stays_inside)
       flags |= frame_flag::stays_inside;
@@ -538,8 +540,8 @@ private:
         || content.match_elements<caf::unlink_atom, handle>()
         || !is_lost_silently(*make_element(one.from, one.id, content)))
       return;
-    if (const auto hub = links_module::hub_of(system()); hub.on_late_message)
-      hub.on_late_message();
+    if (const auto hub = links_module::hub_of(system()); hub.on_dropped)
+      hub.on_dropped("dropped a message that arrived after its instance had ended");
   }
 
   void answer_with(const lost_message& one, caf::error why) {

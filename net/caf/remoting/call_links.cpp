@@ -18,6 +18,7 @@
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/paxos/visit.hpp"
 #include "net/caf/bytes/message_bytes.hpp"
+#include "net/caf/remoting/full_link.hpp"
 #include "net/caf/remoting/wire.hpp"
 #include "net/caf/runtime/actor_ids.hpp"
 #include "net/caf/runtime/atoms.hpp"
@@ -51,9 +52,13 @@ public:
     if (!broker || !element->mid.is_response())
       return;
     correct_reply(element->sender, element->mid, element->content());
+    auto queued = admit_for_link(*replies_.get(), *element, ctrl(), context);
+    if (queued.get() == nullptr)
+      return;
     const auto number = element->mid.request_id().integer_value();
     send_order(broker,
-               {call_order::answer{ctrl(), item_kind::reply, number, take_content(*element)}},
+               {call_order::answer{ctrl(), item_kind::reply, number, take_content(*element)},
+                std::move(queued)},
                context);
   }
 
@@ -63,6 +68,7 @@ public:
 private:
   caf::actor_addr broker_;
   caf::node_id home_;
+  backlog::share replies_{new backlog};
 };
 
 remote_caller& as_remote_caller(const caf::strong_actor_ptr& caller) {
@@ -152,6 +158,7 @@ void call_links::carry_out(call_order::any& order) {
   std::visit(paxos::overloaded{
                [&](call_order::message& what) { broker_->send_message(what, queue); },
                [&](call_order::call& what) { send(what, queue); },
+               [&](call_order::answer& what) { send(what, queue); },
                [this](auto& what) { send(what); },
              },
              order.what);
@@ -162,8 +169,10 @@ void call_links::send(call_order::call& order, const backlog* queue) {
   auto* to = link_of(order.host);
   if (to == nullptr)
     return answer(sender, id, caf::make_error(caf::sec::request_receiver_down));
-  if (broker_->is_full(to->connection, queue))
-    return queue->turn_away(*make_element(sender, id, content), broker_->context());
+  if (broker_->is_full(to->peer, queue)
+      && refuse_for_link(*queue, *make_element(sender, id, content), order.front,
+                         broker_->context()))
+    return;
   const auto written = write(content, {.from = sender, .id = id});
   if (!written)
     return;
@@ -212,7 +221,7 @@ void call_links::release_hints(link& to) {
     to_flush_.push_back(&to);
 }
 
-void call_links::send(call_order::answer& order) {
+void call_links::send(call_order::answer& order, const backlog* queue) {
   const auto to = links_.find(as_remote_caller(order.caller).home());
   // The caller's node has answered the calls of an earlier link by itself.
   if (to == links_.end() || to->second.caller != order.caller)
@@ -220,6 +229,10 @@ void call_links::send(call_order::answer& order) {
   if (order.what != item_kind::reply)
     return add(to->second, {order.what, order.number});
   const auto id = caf::make_message_id(order.number).response_id();
+  if (broker_->is_full(to->second.peer, queue)
+      && refuse_for_link(*queue, *make_element(nullptr, id, order.content), order.caller,
+                         broker_->context()))
+    return;
   if (const auto written = write(order.content, {.to = order.caller, .id = id}))
     add(to->second, {item_kind::reply, order.number, 0, written->bytes}, written->handles);
 }

@@ -45,12 +45,6 @@ public:
     /// For a `message` or `stage_reply` from `peer`. `offered`: the handles of its batch.
     virtual void deliver_item(const caf::node_id& peer, const session::call_item& envelope,
                               const session::call_item& item, const passed_handles& offered) = 0;
-
-    /// `queue` is null for a message that must not be refused.
-    [[nodiscard]] bool is_full(caf::io::connection_handle connection, const backlog* queue) {
-      return queue != nullptr
-             && !queue->settings().bound.wire_has_room(get_buffer(connection).size());
-    }
   };
 
   explicit call_links(broker_side& broker) : broker_(&broker) {}
@@ -117,7 +111,7 @@ private:
   void send(call_order::call& order, const backlog* queue);
   void send(call_order::hint& order);
   void send(call_order::first_call& order);
-  void send(call_order::answer& order);
+  void send(call_order::answer& order, const backlog* queue);
   void add(link& to, const session::call_item& item,
            const wire_broker::passed_handles& handles = {});
   /// To the last batch.

@@ -106,7 +106,7 @@ struct release_hints {};
 
 struct any {
   std::variant<release_hints, call, hint, first_call, answer, message> what;
-  /// Set for what comes from a named handle. That is refused if its wire is full.
+  /// Set for what may be refused if its wire is full.
   backlog::share queued{};
 };
 

@@ -47,8 +47,8 @@ struct hub_contact {
   std::string endpoint{};
   /// Asks the hub for a wire to that node.
   std::function<void(std::uint64_t node, const std::string& endpoint)> link_to{};
-  /// A one-way message has arrived for an instance that has ended.
-  std::function<void()> on_late_message{};
+  /// Counts and logs a one-way message that is dropped.
+  std::function<void(const char* log_line)> on_dropped{};
   /// nullopt: there is no link with that node now.
   std::function<std::optional<linked_member>(std::uint64_t node)> find_linked{};
 };

@@ -8,8 +8,11 @@
 #include <caf/make_actor.hpp>
 
 #include "net/caf/remoting/broker.hpp"
+#include "net/caf/remoting/full_link.hpp"
 #include "net/caf/remoting/wire_frames.hpp"
+#include "net/caf/runtime/error_marks.hpp"
 #include "net/caf/runtime/passive_actor.hpp"
+#include "net/caf/runtime/version.hpp"
 
 namespace paxtor::net {
 
@@ -30,8 +33,20 @@ public:
 
 } // namespace
 
-wire_proxy::wire_proxy(caf::actor_config& cfg, caf::actor broker, const session::node_key& peer)
-    : forwarding_actor_proxy(cfg, std::move(broker)), first_peer_(peer) {}
+wire_proxy::wire_proxy(caf::actor_config& cfg, const caf::actor& broker,
+                       const session::node_key& peer)
+    : forwarding_actor_proxy(cfg, broker), first_peer_(peer), own_broker_(broker.address()) {}
+
+enqueued wire_proxy::enqueue(caf::mailbox_element_ptr message, executor* context) {
+  const auto broker = caf::actor_cast<caf::actor>(own_broker_);
+  // CAF's proxy must see an exit message, which ends a link.
+  if (!broker || has_ended(ctrl()) || message->content().match_elements<caf::exit_msg>())
+    return forwarding_actor_proxy::enqueue(std::move(message), context);
+  correct_reply(message->sender, message->mid, message->content());
+  if (auto queued = admit_for_link(*queue_.get(), *message, ctrl(), context); queued.get())
+    send_request(broker, ctrl(), std::move(message), context, std::move(queued));
+  return enqueued(true);
+}
 
 wire_proxy* wire_proxy::of(const caf::strong_actor_ptr& actor) {
   auto* const found = actor ? actor->get() : nullptr;

@@ -12,13 +12,17 @@
 #include <caf/forwarding_actor_proxy.hpp>
 
 #include "libpaxtor/session/wire/route_table.hpp"
+#include "net/caf/runtime/backlog.hpp"
 #include "net/caf/runtime/types.hpp"
 
 namespace paxtor::net {
 
 class wire_proxy final : public caf::forwarding_actor_proxy {
 public:
-  wire_proxy(caf::actor_config& cfg, caf::actor broker, const session::node_key& peer);
+  wire_proxy(caf::actor_config& cfg, const caf::actor& broker, const session::node_key& peer);
+
+  /// Unlike CAF's proxy, it counts what waits for the broker, and refuses what has no room.
+  enqueued enqueue(caf::mailbox_element_ptr message, executor* context) override;
 
   /// Null if `actor` is something else.
   [[nodiscard]] static wire_proxy* of(const caf::strong_actor_ptr& actor);
@@ -41,6 +45,8 @@ public:
 
 private:
   session::node_key first_peer_;
+  caf::actor_addr own_broker_;
+  backlog::share queue_{new backlog};
   std::atomic<bool> is_inside_ = false;
   std::mutex stand_in_mutex_;
   caf::strong_actor_ptr stand_in_;

@@ -16,6 +16,7 @@
 #include "libpaxtor/base/canary.hpp"
 #include "net/caf/remoting/broker.hpp"
 #include "net/caf/remoting/calls.hpp"
+#include "net/caf/remoting/full_link.hpp"
 #include "net/caf/remoting/proxies.hpp"
 #include "net/caf/runtime/atoms.hpp"
 #include "net/caf/runtime/open_request.hpp"
@@ -59,18 +60,18 @@ remote_requests::remote_requests(caf::actor_config& cfg, caf::strong_actor_ptr h
     : passive_actor(cfg),
       host_(std::move(host)),
       takes_calls_(takes_calls),
-      queue_(settings ? new backlog{{}, std::move(settings)} : nullptr),
+      queue_(settings ? new backlog{{}, settings} : nullptr),
+      waited_(settings ? new backlog{{}, std::move(settings), true} : nullptr),
       broker_(broker_of(*host_->home_system)),
       open_(open_of_link()) {}
 
 bool remote_requests::pass_on(caf::mailbox_element_ptr& what, caf::actor_control_block* to,
-                              executor* context, std::size_t bytes) {
+                              executor* context, std::size_t bytes, bool has_waited) {
   const bool steers = steers_actor(*what);
-  auto* const queue = steers || is_hint(*what) ? nullptr : queue_.get();
-  if (queue != nullptr && !queue->has_room() && !has_ended(ctrl())) {
-    queue->turn_away(*what, context);
+  auto* const queue = steers || is_hint(*what) ? nullptr : (has_waited ? waited_ : queue_).get();
+  if (queue != nullptr && !queue->has_room() && !has_ended(ctrl())
+      && refuse_for_link(*queue, *what, to, context))
     return true;
-  }
   backlog::share queued{queue, waiting_message_bytes + bytes};
   if (takes_calls_ && (is_call(*what) || is_hint(*what)))
     return pass_in_batch(what, to, context, std::move(queued));

@@ -41,12 +41,13 @@ public:
   /// Passes `what` on to `to`, an actor of that node. False: the link is down, and `what` is as it
   /// was. If the link is full, it refuses `what`. `bytes`: the size of its content, or 0.
   [[nodiscard]] bool pass_on(caf::mailbox_element_ptr& what, caf::actor_control_block* to,
-                             executor* context, std::size_t bytes = 0);
+                             executor* context, std::size_t bytes = 0, bool has_waited = false);
 
   /// True if so much waits for the broker that a sender should measure its next message.
   [[nodiscard]] bool wants_sizes() const {
-    return queue_.get() != nullptr
-           && queue_.get()->bytes() >= max_unmeasured_messages * waiting_message_bytes;
+    const auto least = std::min<std::uint64_t>(memory_gauge::measure_from(),
+                                               max_unmeasured_messages * waiting_message_bytes);
+    return queue_.get() != nullptr && queue_.get()->bytes() >= least;
   }
 
   /// An answer to `caller` has come from another node: in 0.17 it comes by here. Any thread.
@@ -121,6 +122,8 @@ private:
   const bool takes_calls_;
   /// Counts what waits in the broker's mailbox. Empty: there is no limit.
   const backlog::share queue_;
+  /// The same for messages that have waited in a handle.
+  const backlog::share waited_;
   mutable std::mutex mutex_;
   /// CAF's, until the link ends.
   caf::actor broker_;

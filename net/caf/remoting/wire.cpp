@@ -16,7 +16,9 @@
 #include "net/caf/remoting/modules.hpp"
 #include "net/caf/remoting/node_alias.hpp"
 #include "net/caf/remoting/read_ahead_policy.hpp"
+#include "net/caf/remoting/unsent_frames.hpp"
 #include "net/caf/runtime/types.hpp"
+#include "net/telemetry/log.hpp"
 
 namespace paxtor::net {
 
@@ -35,12 +37,7 @@ public:
 
   [[nodiscard]] std::uint64_t id() const { return id_; }
 
-  /// Called by CAF before each message that it writes, in its I/O thread.
-  byte_buffer& bounded(byte_buffer& unsent) {
-    if (unsent.size() > max_unsent_messages)
-      table_->cut(id_);
-    return unsent;
-  }
+  void cut() { table_->cut(id_); }
 
 private:
   std::shared_ptr<wire_table> table_;
@@ -95,7 +92,24 @@ public:
   wire_stream(nw::default_multiplexer& loop, int fd, Args... args)
       : nw::stream(loop, fd), policy_(std::move(args)...) {}
 
-  void handle_event(nw::operation what) override { handle_event_impl(what, policy_); }
+  void handle_event(nw::operation what) override {
+    handle_event_impl(what, policy_);
+    if (what == nw::operation::write)
+      refill();
+  }
+
+  /// CAF sends one buffer, and then goes on with `wr_buf`. These frames come after that.
+  [[nodiscard]] unsent_frames& backlog() { return backlog_; }
+  [[nodiscard]] std::uint64_t backlog_bytes() const { return backlog_.bytes(); }
+  [[nodiscard]] byte_buffer& newest_frames() {
+    return backlog_.empty() ? wr_buf() : backlog_.last();
+  }
+
+  /// Call it whenever CAF may have taken `wr_buf`. It stops sending if it finds that empty.
+  void refill() {
+    if (!backlog_.empty() && wr_buf().empty())
+      wr_buf() = backlog_.take_first();
+  }
 
   /// What remains in the buffer needs a `flush`, which also meets an error again.
   void try_to_write() {
@@ -105,10 +119,12 @@ public:
     if (!state_.writing && !unsent.empty() && unsent.size() <= longest
         && policy_.write_some(moved, fd(), unsent.data(), unsent.size()) == nw::rw_state::success)
       unsent.erase(unsent.begin(), unsent.begin() + static_cast<std::ptrdiff_t>(moved));
+    refill();
   }
 
 private:
   Policy policy_;
+  unsent_frames backlog_;
 };
 
 class eager_scribe : public caf::io::scribe {
@@ -116,6 +132,7 @@ public:
   eager_scribe(int fd, node_id peer) : caf::io::scribe(nw::conn_hdl_from_socket(fd)), peer_(peer) {}
 
   virtual void try_to_write() = 0;
+  [[nodiscard]] virtual std::uint64_t backlog_bytes() const = 0;
   [[nodiscard]] node_id peer_node() const { return peer_; }
 
 private:
@@ -146,13 +163,21 @@ public:
   byte_buffer& rd_buf() override { return stream_.rd_buf(); }
 
   byte_buffer& wr_buf() override {
-    new_bytes_begin_ = std::min(new_bytes_begin_, stream_.wr_buf().size());
-    return ticket_.bounded(stream_.wr_buf());
+    if (stream_.newest_frames().size() >= unsent_frames::chunk_bytes) {
+      translate_new_bytes();
+      cut_if_memory_ends();
+      (void)stream_.backlog().open_chunk();
+    }
+    new_bytes_begin_ = std::min(new_bytes_begin_, stream_.newest_frames().size());
+    return stream_.newest_frames();
   }
+
+  std::uint64_t backlog_bytes() const override { return stream_.backlog_bytes(); }
 
   void flush() override {
     translate_new_bytes();
     stream_.flush(this);
+    stream_.refill();
   }
 
   void try_to_write() override {
@@ -191,11 +216,27 @@ private:
   }
 
   void translate_new_bytes() {
-    const auto unsent = characters_of(stream_.wr_buf());
+    const auto unsent = characters_of(stream_.newest_frames());
     const auto begin = std::exchange(new_bytes_begin_, SIZE_MAX);
     alias_.on_sending(unsent.subspan(std::min(begin, unsent.size())));
   }
 
+  /// Some frames cannot be refused: errors, the protocol's, and those that a relay passes on. If
+  /// they alone take half of the reserve, the peer has asked for more than it reads.
+  void cut_if_memory_ends() {
+    const auto waiting = backlog_bytes();
+    const bool is_exhausted = waiting > 0 && memory_gauge::allowance().is_exhausted();
+    before_exhaustion_ = is_exhausted ? std::min(before_exhaustion_, waiting) : UINT64_MAX;
+    if (!is_exhausted || waiting - before_exhaustion_ <= memory_gauge::room())
+      return;
+    before_exhaustion_ = UINT64_MAX;
+    log(level::error, "closing a connection for user messages, because memory is used up",
+        {{"unsent_bytes", waiting}});
+    ticket_.cut();
+  }
+
+  /// The shortest backlog since only the reserve is left.
+  std::uint64_t before_exhaustion_ = UINT64_MAX;
   node_alias alias_;
   /// The bytes before this offset of the write buffer are translated.
   std::size_t new_bytes_begin_ = 0;
@@ -318,11 +359,15 @@ node_id peer_of(const caf::io::scribe* scribe) {
   return ours != nullptr ? ours->peer_node() : node_id{};
 }
 
+std::uint64_t backlog_of(const caf::io::scribe* scribe) {
+  const auto* ours = dynamic_cast<const eager_scribe*>(scribe);
+  return ours != nullptr ? ours->backlog_bytes() : 0;
+}
+
 void write_at_once(caf::io::scribe& scribe) {
   if (auto* ours = dynamic_cast<eager_scribe*>(&scribe))
     ours->try_to_write();
-  if (!scribe.wr_buf().empty())
-    scribe.flush();
+  scribe.flush();
 }
 
 void cut_all_at_last(caf::actor_system& sys, std::shared_ptr<wire_table> table) {

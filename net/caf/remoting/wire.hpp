@@ -24,9 +24,6 @@ namespace paxtor::net {
 /// The most that one message of a user's may have as it is written; a longer one is refused.
 inline constexpr std::size_t max_user_message = std::size_t{64} << 20;
 
-/// Bytes that wait for one slow peer. More: the wire is cut. Named handles are refused before.
-inline constexpr std::size_t max_unsent_messages = 6 * max_user_message;
-
 /// All open wires of a node. Thread-safe. An entry lives exactly as long as its socket is open, so
 /// a cut never hits another file's descriptor.
 class wire_table {
@@ -84,6 +81,9 @@ struct wire {
 
 /// Not valid() unless `make_wire` has made it.
 [[nodiscard]] node_id peer_of(const caf::io::scribe* scribe);
+
+/// The bytes that wait behind those which are being sent. 0 unless `make_wire` has made it.
+[[nodiscard]] std::uint64_t backlog_of(const caf::io::scribe* scribe);
 
 /// Like the scribe's `flush`, but a short buffer is written at once if nothing waits before it. CAF
 /// would first ask its event loop whether the socket has room, with three more system calls.

@@ -12,6 +12,7 @@
 #include <caf/io/basp/version.hpp>
 #include <caf/make_actor.hpp>
 
+#include "net/caf/remoting/wire.hpp"
 #include "net/caf/runtime/own_actor.hpp"
 #include "net/caf/runtime/version.hpp"
 
@@ -93,6 +94,21 @@ caf::message_handler wire_broker::wire_handlers() {
         on_accepted(std::move(wire), hub);
       }
   };
+}
+
+bool wire_broker::is_full(const session::node_key& peer, const backlog* queue) {
+  if (queue == nullptr)
+    return false;
+  const auto memory = queue->allowance();
+  if (!memory.is_short() && memory_gauge::all_backlogs() < session::max_wire_backlog)
+    return false;
+  const auto* wire = wire_to(peer);
+  if (wire == nullptr)
+    return false;
+  const auto scribe = by_id(wire->connection);
+  const auto waiting = wire->held.bytes() + (scribe ? backlog_of(&*scribe) : 0);
+  return !memory.has_room(waiting)
+         || (queue->is_for_singletons() && waiting >= session::max_wire_backlog);
 }
 
 void wire_broker::drop_elsewhere(handle actor, caf::message content) {

@@ -25,7 +25,9 @@
 #include "net/caf/remoting/modules.hpp"
 #include "net/caf/remoting/proxies.hpp"
 #include "net/caf/remoting/sent_actors.hpp"
+#include "net/caf/remoting/unsent_frames.hpp"
 #include "net/caf/remoting/wire_flush.hpp"
+#include "net/caf/runtime/backlog.hpp"
 #include "net/caf/runtime/weak_timer.hpp"
 
 namespace paxtor::net {
@@ -67,6 +69,10 @@ public:
     return progress_.load(std::memory_order_relaxed);
   }
 
+  /// Whether the wire takes no message that has waited in `queue`. That is null for a message which
+  /// must not be refused.
+  [[nodiscard]] bool is_full(const session::node_key& peer, const backlog* queue);
+
   /// Adds the handles of a message that was just written.
   void pass_handles(const caf::message& content, const written_handles& written,
                     passed_handles& handles);
@@ -89,7 +95,7 @@ protected:
     std::set<session::node_key> relays{};
     std::size_t open_barriers = 0;
     int sweeps_waited = 0;
-    byte_buffer held{};
+    unsent_frames held{};
   };
 
   /// At most one is set.

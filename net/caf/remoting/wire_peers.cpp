@@ -62,10 +62,11 @@ auto wire_broker::wire_to(const std::optional<session::node_key>& peer) -> peer_
 void wire_broker::send_held_frames(peer_wire& wire) {
   wire.open_barriers = 0;
   wire.relays.clear();
-  const auto frames = std::exchange(wire.held, {});
+  auto frames = std::exchange(wire.held, {});
   if (!valid(wire.connection))
     return;
-  append_text(get_buffer(wire.connection), text_view(frames));
+  while (!frames.empty())
+    append_text(get_buffer(wire.connection), text_view(frames.take_first()));
   flush(wire.connection);
 }
 

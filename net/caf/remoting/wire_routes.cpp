@@ -172,7 +172,7 @@ void wire_broker::append_with_offers(peer_wire& wire, frame_header header, std::
                                      const std::vector<session::route_offer>& offers) {
   const auto appendix = write_offers(offers, header);
   header.payload_len = static_cast<std::uint32_t>(payload.size() + appendix.size());
-  auto& buffer = wire.open_barriers > 0 ? wire.held : get_buffer(wire.connection);
+  auto& buffer = wire.open_barriers > 0 ? wire.held.open_chunk() : get_buffer(wire.connection);
   caf::binary_serializer sink{system(), buffer};
   (void)inspects(sink, header);
   append_text(buffer, payload);

@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// Counts the messages that wait for one instance or one link, against the process's bound.
+/// Counts the messages that wait for one instance or one link.
 
 #include <atomic>
 #include <cstddef>
@@ -10,11 +10,13 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <caf/mailbox_element.hpp>
 
 #include "libpaxtor/session/singleton/backlog_bound.hpp"
 #include "net/caf/runtime/types.hpp"
+#include "net/telemetry/memory_gauge.hpp"
 
 namespace paxtor::net {
 
@@ -31,12 +33,17 @@ inline constexpr std::size_t waiting_message_bytes = 256;
 /// True if its sender would not hear of its loss. A request gets an error.
 [[nodiscard]] bool is_lost_silently(const caf::mailbox_element& message);
 
+/// Does nothing unless `message` wants an answer. It keeps its sender.
+void answer_overloaded(caf::mailbox_element& message, const std::string& why, executor* context);
+
 /// The same for all instances and links of a node.
 struct mailbox_settings {
   session::backlog_bound bound;
   /// One-way messages to this key were dropped. Any thread calls it.
   std::function<void(const std::string& key, std::uint64_t count, const std::string& why)>
     on_dropped;
+  /// The actors that `parent` has adopted. Any thread calls it.
+  std::vector<caf::strong_actor_ptr> (*children_of)(const caf::abstract_actor& parent) = nullptr;
 };
 
 /// Any thread may use it. Its byte count is also its reference count, so that a message costs two
@@ -72,9 +79,11 @@ public:
     std::uint64_t bytes_ = 0;
   };
 
-  /// `key` is empty for a link.
-  backlog(std::string key, std::shared_ptr<const mailbox_settings> settings)
-      : key_(std::move(key)), settings_(std::move(settings)) {}
+  /// For messages to another node that come from no named handle.
+  backlog() = default;
+  /// `key` is empty for a link. `is_second`: its messages have waited in a handle before.
+  backlog(std::string key, std::shared_ptr<const mailbox_settings> settings, bool is_second = false)
+      : key_(std::move(key)), settings_(std::move(settings)), is_second_(is_second) {}
   backlog(const backlog&) = delete;
   backlog& operator=(const backlog&) = delete;
   virtual ~backlog() = default;
@@ -87,11 +96,14 @@ public:
     const auto counted = bytes_.load(std::memory_order_relaxed);
     return counted < waiting_message_bytes ? 0 : counted;
   }
-  /// Of all backlogs of this process.
-  [[nodiscard]] static std::uint64_t all_bytes();
-  [[nodiscard]] bool has_room() const { return settings_->bound.has_room(bytes(), all_bytes()); }
+  [[nodiscard]] session::backlog_allowance allowance() const {
+    return is_second_ ? memory_gauge::allowance().for_admitted() : memory_gauge::allowance();
+  }
+  [[nodiscard]] bool has_room() const { return allowance().has_room(bytes()); }
+  /// The calls below need it.
+  [[nodiscard]] bool is_for_singletons() const { return settings_ != nullptr; }
   /// Answers a request with `overloaded`, or reports a one-way message as dropped.
-  void turn_away(caf::mailbox_element& message, executor* context) const;
+  void turn_away(caf::mailbox_element& message, const std::string& why, executor* context) const;
 
   [[nodiscard]] const std::string& key() const { return key_; }
   [[nodiscard]] const mailbox_settings& settings() const { return *settings_; }
@@ -99,6 +111,7 @@ public:
 private:
   std::string key_;
   std::shared_ptr<const mailbox_settings> settings_;
+  bool is_second_ = false;
   std::atomic<std::uint64_t> bytes_ = 0;
 };
 

@@ -32,6 +32,11 @@ bool runs_handler(caf::abstract_actor& /*actor*/) {
   return false;
 }
 
+std::size_t waiting_messages_of(caf::scheduled_actor& self) {
+  auto& queue = self.get_normal_queue();
+  return queue.total_task_size() + queue.cache().total_task_size();
+}
+
 // An urgent message would not do: once `.await` has skipped it, it waits for the next urgent one.
 // CAF puts the cache of skipped messages in front of the others after each handler.
 void handle_next(caf::scheduled_actor& self, caf::message message) {
@@ -142,6 +147,16 @@ const caf::mailbox_element* last_skipped_by(caf::scheduled_actor& actor) {
   if (last != nullptr)
     stash_of(actor).push(last);
   return last;
+}
+
+std::size_t waiting_messages_of(caf::scheduled_actor& self) {
+  auto count = self.mailbox().size();
+  skipped_elements counted;
+  for (; auto* skipped = stash_of(self).pop(); ++count)
+    counted.push(skipped);
+  while (auto* skipped = counted.pop())
+    stash_of(self).push(skipped);
+  return count;
 }
 
 bool filter_mailbox(caf::scheduled_actor& actor, std::unique_ptr<mailbox_filter> filter) {

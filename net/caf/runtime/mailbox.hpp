@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <memory>
 
 #include <caf/actor_system_config.hpp>
@@ -16,6 +17,9 @@ void let_urgent_messages_overtake(caf::actor_system_config& cfg);
 /// `self` gets `message` before all that waits in its mailbox. Only its handlers may call it.
 /// REQUIRES: another message of normal priority follows.
 void handle_next(caf::scheduled_actor& self, caf::message message);
+
+/// It includes those that are skipped. Only `self` may call it, in `look_past_await`.
+[[nodiscard]] std::size_t waiting_messages_of(caf::scheduled_actor& self);
 
 /// True from when an event-based actor takes a message until it finds its mailbox empty. So it is
 /// false for one that a message has woken, and that waits for a thread. With CAF 0.17 it is always

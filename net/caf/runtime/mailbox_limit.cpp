@@ -13,6 +13,7 @@
 
 #include <paxtor/error.hpp>
 
+#include "net/caf/runtime/child_backlog.hpp"
 #include "net/caf/runtime/error_marks.hpp"
 #include "net/caf/runtime/mailbox.hpp"
 #include "net/caf/runtime/open_request.hpp"
@@ -29,12 +30,21 @@ struct mailbox_limit::state final : backlog {
 
   static state& of(const share& part) { return static_cast<state&>(*part.get()); }
 
-  [[nodiscard]] bool has_room_for(const caf::mailbox_element& message) const {
+  /// Null if `message` has room, and else what would make some.
+  [[nodiscard]] const char* lack_of_room(const caf::mailbox_element& message,
+                                         const arrival& known) {
+    auto memory = memory_gauge::allowance();
+    if (known.has_waited)
+      memory = memory.for_admitted();
+    children.on_offered(waiting_message_bytes + known.bytes);
+    children.refresh(*instance);
     const auto requests = request_bytes.load(std::memory_order_relaxed);
-    const auto others = std::max(bytes(), requests) - requests;
     const bool is_request = wants_answer(message);
-    return settings().bound.mailbox_has_room(is_request, is_request ? requests : others,
-                                             all_bytes());
+    const auto queue = is_request ? requests : std::max(bytes(), requests) - requests;
+    if (!settings().bound.mailbox_fits(memory, is_request, queue + children.bytes()))
+      return "give its host more memory";
+    return settings().bound.buffer_is_full(is_request, queue) ? "raise handle_buffer on its host"
+                                                              : nullptr;
   }
 
   void count_lost(std::uint64_t count) {
@@ -52,6 +62,7 @@ struct mailbox_limit::state final : backlog {
     return count;
   }
 
+  caf::abstract_actor* instance = nullptr;
   /// Null for a blocking actor.
   caf::scheduled_actor* actor = nullptr;
 #if CAF_VERSION_MAJOR < 1
@@ -67,6 +78,7 @@ struct mailbox_limit::state final : backlog {
   std::shared_ptr<time_point> request_arrival;
   /// Only the actor's thread uses it.
   session::late_calls late;
+  child_backlog children{*this};
 };
 
 /// Its message counts while it lives.
@@ -296,9 +308,11 @@ private:
 mailbox_limit::mailbox_limit(const caf::strong_actor_ptr& instance, std::string key,
                              std::shared_ptr<const mailbox_settings> settings,
                              std::shared_ptr<time_point> request_arrival)
-    : state_(new state{std::move(key), std::move(settings)}) {
+    : state_(new state{std::move(key), std::move(settings)}),
+      counts_local_content_(state_.get()->settings().bound.counts_local_content()) {
   auto& limit = state::of(state_);
   limit.request_arrival = std::move(request_arrival);
+  limit.instance = instance->get();
   limit.actor = dynamic_cast<caf::scheduled_actor*>(instance->get());
 #if CAF_VERSION_MAJOR < 1
   limit.blocking = dynamic_cast<caf::blocking_actor*>(instance->get());
@@ -314,10 +328,13 @@ mailbox_limit::mailbox_limit(const caf::strong_actor_ptr& instance, std::string 
 bool mailbox_limit::admit(caf::mailbox_element_ptr& message, const arrival& known,
                           executor* context) {
   auto& limit = state::of(state_);
-  if (!limit.has_room_for(*message) && !steers_actor(*message)) {
-    limit.turn_away(*message, context);
+  if (const auto* remedy = limit.lack_of_room(*message, known); remedy && !steers_actor(*message)) {
+    limit.turn_away(
+      *message, "the mailbox of " + limit.key() + " is full: reduce the send rate, or " + remedy,
+      context);
     return false;
   }
+  limit.children.on_admitted(waiting_message_bytes + known.bytes);
 #if CAF_VERSION_MAJOR < 1
   message = caf::mailbox_element_ptr{new counted_element{std::move(message), limit, known}};
 #else
@@ -327,11 +344,25 @@ bool mailbox_limit::admit(caf::mailbox_element_ptr& message, const arrival& know
   return true;
 }
 
+bool mailbox_limit::wants_sizes() const {
+  const auto& limit = state::of(state_);
+  const auto least =
+    counts_local_content_ ? memory_gauge::least_backlog : memory_gauge::measure_from();
+  // The counts lie in a cache line that the instance writes.
+  return least != UINT64_MAX && limit.bytes() + limit.children.bytes() >= least;
+}
+
+void mailbox_limit::count_children() {
+  auto& limit = state::of(state_);
+  limit.children.refresh(*limit.instance);
+}
+
 bool mailbox_limit::is_in_turn() const {
   return state::of(state_).is_in_turn.load(std::memory_order_relaxed);
 }
 
 std::uint64_t mailbox_limit::report_lost() {
+  state::of(state_).children.clear();
   return state::of(state_).report_lost();
 }
 

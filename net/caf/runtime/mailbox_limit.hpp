@@ -24,9 +24,11 @@ namespace paxtor::net {
 
 /// What is known of a message that comes to an instance.
 struct arrival {
-  /// The size of its content. 0 for a message of this process that has not waited in a handle.
+  /// The size of its content. 0 if nobody has measured it.
   std::size_t bytes = 0;
   time_point deadline = session::no_deadline;
+  /// In a handle of this process.
+  bool has_waited = false;
 };
 
 /// One for each instance. A message counts from `admit` until the instance has handled it, also
@@ -43,6 +45,12 @@ public:
   /// or the log has been told. It runs no code of the user.
   [[nodiscard]] bool admit(caf::mailbox_element_ptr& message, const arrival& known,
                            executor* context);
+
+  /// True if a sender of this process should measure its next message.
+  [[nodiscard]] bool wants_sizes() const;
+
+  /// Call it now and then, so that the backlog of adopted children ends without a further message.
+  void count_children();
 
   /// True if a counted message is not handled yet, also one that the instance has skipped.
   [[nodiscard]] bool has_unhandled() const { return state_.get()->bytes() > 0; }
@@ -62,6 +70,7 @@ private:
 
   /// Of a `state`, which a message may keep alive for longer.
   backlog::share state_;
+  bool counts_local_content_;
 };
 
 } // namespace paxtor::net

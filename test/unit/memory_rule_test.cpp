@@ -1,0 +1,160 @@
+// R21, in a model of a process whose messages take other amounts of memory than they count.
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <random>
+#include <vector>
+
+#include <doctest/doctest.h>
+
+#include "libpaxtor/session/singleton/memory_rule.hpp"
+
+namespace memory_rule_test {
+
+using namespace paxtor::session;
+using namespace std::chrono_literals;
+
+namespace {
+
+constexpr std::uint64_t mib = 1 << 20;
+constexpr std::uint64_t limit = 512 * mib;
+
+/// Its allocator keeps what is freed until a trim, and it fills memory at 1 GB a second.
+struct process {
+  /// Returns whether the queue has taken it.
+  bool offer(std::size_t queue) {
+    if (until_reading <= 0us)
+      read();
+    until_reading -= std::chrono::microseconds{takes / 1000};
+    if (!allowance.has_room(queues[queue] * counts))
+      return false;
+    ++queues[queue];
+    ++waiting;
+    heap = std::max(heap, waiting * takes);
+    peak = std::max(peak, own + heap);
+    return true;
+  }
+
+  void read() {
+    const auto judge = [this] {
+      const auto used = own + heap;
+      return rule.on_reading({used, limit - std::min(used, limit)}, waiting * counts);
+    };
+    auto verdict = judge();
+    if (verdict.wants_trim) {
+      heap = waiting * takes;
+      verdict = judge();
+    }
+    allowance = verdict.allowance;
+    until_reading = verdict.next_reading;
+  }
+
+  /// Offers twice the limit.
+  void flood() {
+    for (std::uint64_t sent = 0; sent * takes < 2 * limit; ++sent)
+      offer(sent % queues.size());
+  }
+
+  void finish() {
+    std::ranges::fill(queues, 0);
+    waiting = 0;
+    until_reading = {};
+  }
+
+  std::uint64_t own = 12 * mib;
+  /// Of one message.
+  std::uint64_t counts = 100'000;
+  std::uint64_t takes = 100'000;
+  std::vector<std::uint64_t> queues{0};
+  std::uint64_t waiting = 0;
+  std::uint64_t heap = 0;
+  std::uint64_t peak = 0;
+  memory_rule rule{};
+  backlog_allowance allowance{};
+  paxtor::duration until_reading{};
+};
+
+} // namespace
+
+TEST_CASE("R21: no wrong count fills the memory") {
+  for (std::uint32_t seed = 1; seed <= 300; ++seed) {
+    INFO("seed ", seed);
+    std::mt19937 random{seed};
+    process host;
+    host.own = random() % 460 * mib;
+    host.takes = 4 * mib >> random() % 7;
+    host.counts = std::max<std::uint64_t>(256, 4 * host.takes >> random() % 18);
+    // Each empty queue takes a message, so those must fit.
+    host.queues.resize(1 + random() % ((limit - host.own) / host.takes / 4));
+    for (int floods = 0; floods < 3; ++floods) {
+      host.flood();
+      host.finish();
+    }
+    REQUIRE(host.peak < limit - 16 * mib);
+  }
+}
+
+TEST_CASE("R21: each flood gets half of the free memory, and a short queue is still served") {
+  for (const std::uint64_t growth : {1, 10, 50}) {
+    process host;
+    host.counts = host.takes / growth;
+    for (int floods = 0; floods < 10; ++floods) {
+      host.flood();
+      CHECK(host.waiting * host.takes > 235 * mib);
+      CHECK(host.peak < 300 * mib);
+      CHECK_FALSE(host.offer(0));
+      CHECK(host.allowance.has_room(2 * mib));
+      host.finish();
+    }
+  }
+}
+
+TEST_CASE("R21: a program whose own data grows to 90 % is served") {
+  process host;
+  for (; host.own <= limit * 9 / 10; host.own += 16 * mib) {
+    for (int sent = 0; sent < 100; ++sent)
+      REQUIRE(host.offer(0));
+    host.read();
+    CHECK_FALSE(host.allowance.is_short());
+    host.finish();
+  }
+}
+
+TEST_CASE("R21: a few stuck messages are not charged with the program's own growth") {
+  process host;
+  host.counts = host.takes = 256;
+  for (int sent = 0; sent < 50; ++sent)
+    REQUIRE(host.offer(0));
+  for (; host.own <= limit * 9 / 10; host.own += 16 * mib) {
+    host.read();
+    CHECK_FALSE(host.allowance.is_short());
+  }
+}
+
+TEST_CASE("R21: the reserve is a twentieth, and at most 256 MiB") {
+  const auto is_exhausted = [](std::uint64_t used, std::uint64_t room) {
+    return memory_rule{}.on_reading({used * mib, room * mib}, 0).allowance.is_exhausted();
+  };
+  CHECK(is_exhausted(950, 50));
+  CHECK_FALSE(is_exhausted(949, 51));
+  CHECK(is_exhausted(64'000, 256));
+  CHECK_FALSE(is_exhausted(64'000, 257));
+}
+
+TEST_CASE("R21: steady memory causes no trim and no survey, and slow growth adds up") {
+  memory_rule rule;
+  const auto at = [&rule](std::uint64_t used) {
+    return rule.on_reading({used * mib, 160 * mib}, 0);
+  };
+  for (const std::uint64_t used : {100, 105, 90, 95, 100}) {
+    const auto verdict = at(used);
+    CHECK_FALSE(verdict.has_grown);
+    CHECK_FALSE(verdict.wants_trim);
+  }
+  CHECK(at(101).has_grown);
+  CHECK_FALSE(at(102).has_grown);
+}
+
+} // namespace memory_rule_test
