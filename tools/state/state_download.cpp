@@ -9,6 +9,7 @@
 #include "actors/client/call.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/query.hpp"
+#include "tools/state/part_sizer.hpp"
 
 namespace paxtor::tools {
 
@@ -41,14 +42,11 @@ session::backup_download download_backup(client& node, std::chrono::milliseconds
   constexpr unsigned max_restarts = 20;
   constexpr std::chrono::milliseconds restart_pause{200};
   constexpr std::chrono::minutes longest_wait{1};
-  // Parts shrink on a slow link, so that this node's own lease renewals get through.
-  constexpr std::chrono::milliseconds slow_part{200};
-  constexpr std::uint64_t min_part_bytes = 8U << 10;
-  auto part_bytes = min_part_bytes;
+  part_sizer sizer{session::max_backup_part_bytes};
   session::backup_download download;
   auto served_at = std::chrono::steady_clock::now();
   while (!download.complete()) {
-    const auto cursor = download.cursor(part_bytes);
+    const auto cursor = download.cursor(sizer.bytes());
     if (download.waits())
       progress.step("waiting for the leader's snapshot");
     else if (cursor.next.valid())
@@ -60,9 +58,8 @@ session::backup_download download_backup(client& node, std::chrono::milliseconds
     const auto restarts = download.restarts();
     const auto asked_at = std::chrono::steady_clock::now();
     download.add(fetch_backup_part(node, cursor, patience));
-    const bool slow = std::chrono::steady_clock::now() - asked_at > slow_part;
-    part_bytes = std::clamp(slow ? part_bytes / 2 : part_bytes * 2, min_part_bytes,
-                            session::max_backup_part_bytes);
+    if (!download.waits())
+      sizer.on_part(std::chrono::steady_clock::now() - asked_at);
     if (const auto page = download.take_page())
       on_page(*page, download.chases_writes());
     if (download.outrun())
