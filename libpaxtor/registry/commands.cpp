@@ -431,6 +431,8 @@ bool is_hosts_work(const command& request) {
 }
 
 std::string record_order::summary() const {
+  if (order.starts_with("import ") || order.starts_with("repair "))
+    return "record the " + order.substr(0, order.find(' ')) + " of " + brief(key.text());
   return "change the messages of singleton " + brief(key.text());
 }
 

@@ -137,8 +137,11 @@ int run(const program& what, int argc, char** argv) {
     std::cerr << app.help();
     return exit_usage;
   }
-  if (line.has_tail && picked(app).get_name() != "lock")
-    return complain("only 'paxtor lock' and 'paxtor run' take a command after --", exit_usage);
+  if (line.has_tail && picked(app).get_name() != "lock"
+      && full_name(picked(app)) != "paxtor state repair")
+    return complain(
+      "only 'paxtor lock', 'paxtor run' and 'paxtor state repair' take a command after --",
+      exit_usage);
   if (const auto why = fault_of_paths(picked(app)); !why.empty())
     return complain(why, exit_usage);
   try {

@@ -7,6 +7,7 @@
 #include <semaphore.h>
 #include <unistd.h>
 
+#include "tools/cli/before_leaving.hpp"
 #include "tools/cli/signals.hpp"
 
 namespace paxtor::tools {
@@ -61,6 +62,7 @@ leave_on_signal::leave_on_signal(const cluster& node) {
       }
       if (const int number = pending_leave().number; number != 0) {
         discard_all_output();
+        before_leaving::run_all();
         leaving.leave();
         die_of(number);
       }

@@ -37,6 +37,8 @@ void add_drain_command(CLI::App& app, command_line& line);
 /// `singleton stop`, `restart`, `move` and `lift`.
 void add_singleton_command(CLI::App& app, command_line& line);
 void add_rebalance_command(CLI::App& app, command_line& line);
+/// `state repair`.
+void add_repair_command(CLI::App& state_group, command_line& line);
 void add_state_command(CLI::App& app, command_line& line);
 /// `state follow` and `state mirror`.
 void add_follow_commands(CLI::App& state_group, command_line& line);

@@ -365,8 +365,10 @@ void read_import_file(const std::string& file, state_spool& spool, digest_checke
     return
       [&progress, total](std::uint64_t done) { progress.step("checking the file", done, total); };
   };
-  if (file == "-")
-    return read_export(std::cin, "stdin", spool, digests, report(0));
+  if (file == "-") {
+    read_export(std::cin, "stdin", spool, digests, report(0));
+    return;
+  }
   if (std::error_code ignored; std::filesystem::is_directory(file, ignored))
     throw failure{file + " is a directory: give a file that 'paxtor state export' wrote",
                   exit_unavailable};
@@ -391,26 +393,36 @@ int run_state_import(const state_args& args, std::chrono::milliseconds patience)
   if (args.skip_existing)
     choice = on_difference::skip;
   state_holds holds{target.node(), patience};
-  if (args.restart && !args.dry_run) {
+  if (args.restart) {
+    const auto singletons = holds_for(spool);
     progress.step("waiting for the instances to end");
-    holds.take(spool);
+    if (!args.dry_run)
+      holds.take(singletons, "Nothing was imported");
   }
-  const auto plan = plan_import(target, spool, digests, choice, args.restart, patience, progress);
+  change_preview preview{now(), args.dry_run};
+  const auto plan = plan_import(target, spool, digests, choice, args.restart, preview, progress);
+  preview.print_warnings();
+  if (preview.replaces_singleton())
+    mention(
+      "note: calls and durable messages that a replaced singleton has handled since the export "
+      "lose their effect on it. Other keys and the outside world keep theirs");
   if (plan.was_saved)
     mention("an earlier run has saved all states of this file, so this one only releases those "
             "that are still hidden");
   if (!args.dry_run)
-    carry_out_import(target.node(), spool, plan, patience, progress);
+    carry_out_import(target, spool, plan, progress);
+  holds.release();
   if (args.given.json)
-    print_json({{"created", plan.created},
-                {"replaced", plan.replaced},
-                {"unchanged", plan.unchanged},
-                {"skipped", plan.skipped},
-                {"dry_run", args.dry_run}});
+    preview.print_object({{"created", plan.created},
+                          {"replaced", plan.replaced},
+                          {"unchanged", plan.unchanged},
+                          {"skipped", plan.skipped},
+                          {"dry_run", args.dry_run}});
   else
-    std::cout << (args.dry_run ? "Would import: " : "Imported: ") << plan.created << " created, "
-              << plan.replaced << " replaced, " << plan.unchanged << " unchanged, " << plan.skipped
-              << " skipped.\n";
+    preview.print_text((args.dry_run ? "Would import: " : "Imported: ")
+                       + std::to_string(plan.created) + " created, " + std::to_string(plan.replaced)
+                       + " replaced, " + std::to_string(plan.unchanged) + " unchanged, "
+                       + std::to_string(plan.skipped) + " skipped.");
   return exit_ok;
 }
 
@@ -530,7 +542,8 @@ void add_state_writers(CLI::App& group, command_line& line) {
                   "end the file's singletons, and let their callers wait until it is imported");
     sub->add_flag("--skip-existing", args->skip_existing, "keep states that differ from the file's")
       ->excludes(overwrite);
-    sub->add_flag("--dry-run", args->dry_run, "check everything, and change nothing");
+    sub->add_flag("--dry-run", args->dry_run,
+                  "check everything, show the differences, and change nothing");
     add_query_flags(*sub, *args);
     sub->footer(
       R"(It first checks the whole file, and changes nothing if a line is wrong, a key has another
@@ -587,6 +600,7 @@ void add_state_command(CLI::App& app, command_line& line) {
   add_state_readers(*group, line);
   add_follow_commands(*group, line);
   add_state_writers(*group, line);
+  add_repair_command(*group, line);
 }
 
 } // namespace paxtor::tools

@@ -202,10 +202,11 @@ std::string export_line(const stored_state& state) {
   return line + '}' + (state.extended ? row_lines(state) : "");
 }
 
-void read_export(std::istream& input, const std::string& name, state_spool& spool,
+bool read_export(std::istream& input, const std::string& name, state_spool& spool,
                  digest_checker& digests, const std::function<void(std::uint64_t)>& on_progress) {
   json_record_reader records{input, {max_import_line_bytes, max_import_items}};
   bool lacks_end = false;
+  bool has_end = false;
   // The state whose rows may follow, and its line. 0: there is none.
   stored_state state;
   std::size_t state_line = 0;
@@ -237,6 +238,7 @@ void read_export(std::istream& input, const std::string& name, state_spool& spoo
                             ? std::optional{hex_field("digests", line["digests"])}
                             : std::nullopt);
       lacks_end = false;
+      has_end = true;
     } else {
       state = state_of_line(line);
       state_line = records.line();
@@ -258,6 +260,7 @@ void read_export(std::istream& input, const std::string& name, state_spool& spoo
                     + ": " + shortened(error.what()) + ". Nothing was imported",
                   error.status};
   }
+  return has_end;
 }
 
 } // namespace paxtor::tools

@@ -24,9 +24,10 @@ namespace paxtor::tools {
 [[nodiscard]] std::string export_line(const stored_state& state);
 
 /// Checks all states, in any layout that `json_record_reader` reads, and adds them to `spool` and
-/// `digests`. `on_progress` gets the bytes that were read so far.
+/// `digests`. `on_progress` gets the bytes that were read so far. Returns whether the input has
+/// the last line of an export.
 /// THROWS: a `failure` that names `name` and the first wrong line.
-void read_export(std::istream& input, const std::string& name, state_spool& spool,
+bool read_export(std::istream& input, const std::string& name, state_spool& spool,
                  digest_checker& digests, const std::function<void(std::uint64_t)>& on_progress);
 
 } // namespace paxtor::tools

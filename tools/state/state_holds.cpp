@@ -7,13 +7,36 @@
 #include "actors/client/call.hpp"
 #include "tools/cli/batch.hpp"
 #include "tools/cli/exit_status.hpp"
+#include "tools/state/hold_rounds.hpp"
 
 namespace paxtor::tools {
 
 namespace {
 
 /// Each takes a log entry every few seconds.
-constexpr std::size_t max_held_keys = 1000;
+constexpr std::size_t max_held_keys = 10'000;
+constexpr std::chrono::milliseconds hold_interval{registry::hold_ms / 3};
+
+bool has_host_still(const std::optional<singleton_report>& singleton) {
+  // One whose host has just died shows as starting, on no node.
+  return singleton && (singleton->session != 0 || singleton->state == singleton_state::starting);
+}
+
+registry::control end_of_hold(const registry::control& hold, bool restarts) {
+  using registry::control_action;
+  return {{}, hold.name, restarts ? control_action::restart : control_action::release, {}};
+}
+
+} // namespace
+
+registry::control hold_for(const stored_state& singleton) {
+  return {{},
+          term::from_canonical(singleton.key),
+          registry::control_action::hold,
+          {},
+          {},
+          registry::singleton_spec{singleton.type, {}, {}}};
+}
 
 std::vector<registry::control> holds_for(state_spool& spool) {
   std::vector<registry::control> holds;
@@ -25,81 +48,130 @@ std::vector<registry::control> holds_for(state_spool& spool) {
                       + " singletons. Nothing was imported; export fewer keys, or stop the hosts "
                         "and import without it",
                     exit_usage};
-    holds.push_back({{},
-                     term::from_canonical(next.state.key),
-                     registry::control_action::hold,
-                     {},
-                     {},
-                     registry::singleton_spec{next.state.type, {}, {}}});
+    holds.push_back(hold_for(next.state));
   });
   return holds;
 }
 
-bool has_host_still(const std::optional<singleton_report>& singleton) {
-  // One whose host has just died shows as starting, on no node.
-  return singleton && (singleton->session != 0 || singleton->state == singleton_state::starting);
-}
-
-} // namespace
-
 std::vector<caf::expected<control_report>>
-state_holds::send(const std::vector<registry::control>& orders) const {
+state_holds::send(const std::vector<registry::control>& orders,
+                  std::chrono::milliseconds patience) const {
   return ask_all<control_report>(
-    *node_, orders, [this](caf::scoped_actor& self, const registry::control& order) {
+    *node_, orders, [&](caf::scoped_actor& self, const registry::control& order) {
       return detail::call_sender::send(node_->api(), self,
-                                       detail::make_call(registry::command{order}, patience_));
+                                       detail::make_call(registry::command{order}, patience));
     });
 }
 
-void state_holds::take(state_spool& spool) {
-  using enum registry::control_action;
-  using std::chrono::milliseconds;
-  const auto deadline = std::chrono::steady_clock::now() + patience_;
-  auto open = holds_for(spool);
-  auto answers = send(open);
-  for (std::size_t i = 0; i < open.size(); ++i)
-    if (answers[i] || code_of(answers[i].error()) == errc::outcome_unknown)
-      releases_.push_back({{},
-                           open[i].name,
-                           answers[i] && has_host_still(answers[i]->singleton) ? restart : release,
-                           {}});
-  repeater_ = std::async(std::launch::async, [this, open, ended = ended_.get_future()] {
-    while (ended.wait_for(milliseconds{registry::hold_ms / 3}) == std::future_status::timeout)
-      (void)send(open);
-  });
-  for (milliseconds pause{10};; pause = std::min(pause * 2, milliseconds{500})) {
-    std::vector<registry::control> running;
-    for (std::size_t i = 0; i < open.size(); ++i) {
-      if (!answers[i])
-        throw failure{describe(answers[i].error()) + ". Nothing was imported",
-                      status_of(answers[i].error())};
-      if (has_host_still(answers[i]->singleton))
-        running.push_back(open[i]);
+void state_holds::send_holds(hold_phase phase, const std::string& consequence) {
+  if (is_interrupted_)
+    throw failure{"interrupted. " + consequence, exit_failure};
+  std::vector<registry::control> orders;
+  for (const auto& entry : keys_)
+    if (entry.phase == phase)
+      orders.push_back(entry.hold);
+  const auto answers = send(orders, patience_);
+  auto next = answers.begin();
+  for (auto& entry : keys_) {
+    if (entry.phase != phase)
+      continue;
+    if (const auto& answer = *next++) {
+      entry.phase = has_host_still(answer->singleton) ? hold_phase::ending : hold_phase::held;
+      entry.was_running = entry.was_running || entry.phase == hold_phase::ending;
+    } else if (const auto code = code_of(answer.error());
+               code == errc::outcome_unknown || code == errc::timed_out) {
+      entry.phase = hold_phase::ending;
     }
-    if (running.empty())
-      return;
-    if (std::chrono::steady_clock::now() >= deadline)
-      throw failure{"the instance of " + running.front().name.text()
-                      + " has not ended. Nothing was imported; see paxtor why, or raise --timeout",
-                    exit_timed_out};
+  }
+  for (const auto& answer : answers)
+    if (!answer)
+      throw failure{describe(answer.error()) + ". " + consequence, status_of(answer.error())};
+}
+
+void state_holds::send_releases(hold_phase phase) {
+  std::vector<registry::control> orders;
+  for (auto& entry : keys_) {
+    if (entry.phase != phase)
+      continue;
+    orders.push_back(end_of_hold(entry.hold, entry.was_running));
+    entry.phase = hold_phase::free;
+  }
+  // A key that has been stopped meanwhile refuses its restart.
+  for (const auto& answer : send(orders, patience_))
+    if (!answer && code_of(answer.error()) != errc::invalid)
+      throw failure{answer.error()};
+}
+
+void state_holds::await_ends(const std::string& consequence) {
+  using std::chrono::milliseconds;
+  using std::chrono::steady_clock;
+  constexpr milliseconds first_pause{10};
+  send_holds(hold_phase::free, consequence);
+  hold_rounds rounds{keys_.size(), patience_};
+  const auto began = steady_clock::now();
+  auto repeated_at = began;
+  for (auto pause = first_pause;; pause = std::min(pause * 2, milliseconds{250})) {
+    const auto running = std::ranges::count(keys_, hold_phase::ending, &held_key::phase);
+    switch (rounds.on_poll(steady_clock::now() - began, static_cast<std::size_t>(running))) {
+      case hold_rounds::step::done:
+        return;
+      case hold_rounds::step::give_up:
+        throw failure{
+          "the instance of "
+            + std::ranges::find(keys_, hold_phase::ending, &held_key::phase)->hold.name.text()
+            + " has not ended. " + consequence + "; see paxtor why, or raise --timeout",
+          exit_timed_out};
+      case hold_rounds::step::release_ended:
+        send_releases(hold_phase::held);
+        pause = first_pause;
+        break;
+      case hold_rounds::step::hold_all:
+        send_holds(hold_phase::free, consequence);
+        pause = first_pause;
+        break;
+      case hold_rounds::step::wait:
+        break;
+    }
     std::this_thread::sleep_for(pause);
-    open = std::move(running);
-    answers = send(open);
+    if (steady_clock::now() - repeated_at >= hold_interval) {
+      repeated_at = steady_clock::now();
+      send_holds(hold_phase::held, consequence);
+    }
+    send_holds(hold_phase::ending, consequence);
   }
 }
 
-state_holds::~state_holds() {
+void state_holds::take(const std::vector<registry::control>& holds,
+                       const std::string& consequence) {
+  std::vector<registry::control> releases;
+  for (const auto& hold : holds) {
+    keys_.push_back({hold});
+    releases.push_back(end_of_hold(hold, false));
+  }
+  on_signal_.emplace([this, releases] {
+    is_interrupted_ = true;
+    (void)send(releases, std::chrono::seconds{3});
+  });
+  await_ends(consequence);
+  repeater_ = std::async(std::launch::async, [this, holds, ended = ended_.get_future()] {
+    while (ended.wait_for(hold_interval) == std::future_status::timeout && !is_interrupted_)
+      (void)send(holds, patience_);
+  });
+}
+
+void state_holds::release() {
   try {
-    ended_.set_value();
-    repeater_ = {};
-    // A key that has been stopped meanwhile refuses its restart.
-    for (const auto& answer : send(releases_))
-      if (!answer && code_of(answer.error()) != errc::invalid)
-        throw failure{answer.error()};
+    if (repeater_.valid()) {
+      ended_.set_value();
+      repeater_ = {};
+    }
+    send_releases(hold_phase::held);
+    send_releases(hold_phase::ending);
   } catch (const std::exception& error) {
     complain(std::string{"warning: the singletons may be held for 30 s more: "} + error.what(),
              exit_ok);
   }
+  on_signal_.reset();
 }
 
 } // namespace paxtor::tools

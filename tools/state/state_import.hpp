@@ -11,10 +11,12 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <string>
 
 #include "tools/cli/progress.hpp"
 #include "tools/state/state_digests.hpp"
+#include "tools/state/state_preview.hpp"
 #include "tools/state/state_source.hpp"
 #include "tools/state/state_spool.hpp"
 
@@ -34,24 +36,30 @@ struct import_plan {
   /// Of the saves that are late, because they have a wake time and cannot be hidden.
   std::int64_t late_growth = 0;
   bool any_grows = false;
-  /// The tag of this file's hidden states. Empty: no state is hidden.
-  std::string hidden_tag;
+  /// Names this file in the tags of its hidden states. Empty: no state is hidden.
+  std::string file_id;
   /// Those of `created` that an earlier run has saved hidden.
   std::uint64_t hidden = 0;
   /// An earlier run has saved all states, and has not released all.
   bool was_saved = false;
+  /// The feature level lets the keys' history record the import.
+  bool has_history = false;
+  /// If set: whether the file's state with this number may replace one that has changed since the
+  /// comparison. Senders erase answers in a receiver even while it is held (C19).
+  std::function<bool(std::uint64_t number, const stored_state& in_cluster)> may_replace;
 };
 
 /// Plans the saves in `spool`, and changes nothing in the cluster. THROWS: a `failure` if a state
 /// differs and `choice` refuses that, if a key that must change has an owner, or if the quota has
-/// no room. `restarts`: the caller ends the singletons that run.
+/// no room. `restarts`: the caller ends the singletons that run. `preview` gets each planned save.
+/// REQUIRES: `digests` outlives the plan.
 [[nodiscard]] import_plan plan_import(state_source& cluster_state, state_spool& spool,
                                       const digest_checker& digests, on_difference choice,
-                                      bool restarts, std::chrono::milliseconds patience,
+                                      bool restarts, change_preview& preview,
                                       progress_reporter& progress);
 
 /// THROWS: a `failure` that says how far it came. The same import can then be run again.
-void carry_out_import(client& node, state_spool& spool, const import_plan& plan,
-                      std::chrono::milliseconds patience, progress_reporter& progress);
+void carry_out_import(state_source& cluster_state, state_spool& spool, const import_plan& plan,
+                      progress_reporter& progress);
 
 } // namespace paxtor::tools

@@ -98,12 +98,15 @@ bool read_row_change(std::string_view name, const blob& bytes, const registry::c
 }
 
 void append_changes(const registry::cell_change& cell, std::vector<state_change>& out) {
-  const state_change blank{change_kind::singleton, cell.key, cell.type, cell.tag,
-                           cell.version.value};
+  const bool is_unfinished = cell.schema == registry::unfinished_import_schema;
+  if (is_unfinished && cell.tag.starts_with(unseen_import_tag))
+    return;
+  const state_change blank{change_kind::singleton, cell.key, cell.type,
+                           is_unfinished ? "" : cell.tag, cell.version.value};
   const auto before = out.size();
   if (cell.has_value) {
     auto& change = out.emplace_back(blank);
-    change.schema = cell.schema != registry::unfinished_import_schema ? cell.schema : 0;
+    change.schema = is_unfinished ? 0 : cell.schema;
     change.value = plain_value_text(cell.value.view());
     change.replaces_rows = cell.replaces_rows;
   }

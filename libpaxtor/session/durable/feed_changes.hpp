@@ -14,6 +14,10 @@
 
 namespace paxtor::session {
 
+/// Begins the tag of a state that an import has hidden, and will write again as a whole. Readers
+/// can skip such a state, because that save brings them all its rows.
+inline constexpr std::string_view unseen_import_tag = "importing ";
+
 /// It leaves out named alarms, and rows that a `clear` hides (C12). It is safe for any bytes.
 [[nodiscard]] std::vector<state_change> changes_of(const registry::feed_page& page);
 

@@ -1,0 +1,28 @@
+#pragma once
+
+/// \file
+/// The rules of `paxtor state repair`. These functions are pure.
+
+#include <paxtor/reports.hpp>
+
+#include "libpaxtor/base/result.hpp"
+#include "libpaxtor/registry/commands.hpp"
+#include "tools/state/difference.hpp"
+
+namespace paxtor::tools {
+
+/// The save that turns the cluster's state `before` into `after`, as an import has read it. It is
+/// one save of the changed parts, so a command that dies leaves nothing half done, and messages
+/// stay as their sender has written them. The registry refuses it if the key has changed since.
+/// ERRORS: another key or type, a new message, or more changes than one save takes.
+[[nodiscard]] result<registry::save> repair_save(const stored_state& before,
+                                                 const stored_state& after);
+
+/// True if only answers to durable messages were erased. Senders do that while the receiver is held
+/// (C19), and the save of a repair is as right afterwards.
+[[nodiscard]] bool is_only_tidied(const state_difference& difference);
+
+/// An integer that has changed only by what a double cannot hold, as after `jq` 1.6. Null: none.
+[[nodiscard]] const difference_item* find_rounded(const state_difference& difference);
+
+} // namespace paxtor::tools

@@ -1,0 +1,52 @@
+#pragma once
+
+/// \file
+/// Tells an operator what an import or a repair is about to do.
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include <nlohmann/json.hpp>
+
+#include <paxtor/reports.hpp>
+
+namespace paxtor::tools {
+
+/// Collects the warnings and the differences of any number of keys, in bounded memory.
+class change_preview {
+public:
+  /// `now` tells which alarms are due.
+  change_preview(wall_time now, bool shows_differences)
+      : now_(now), shows_differences_(shows_differences) {}
+
+  /// `before` is null if the key has no state. REQUIRES: the states have all their parts.
+  void add(const stored_state* before, const stored_state& after);
+
+  [[nodiscard]] bool replaces_singleton() const { return replaces_singleton_; }
+  /// On stderr: the messages, jobs and alarms that may run again, or lose their effect.
+  void print_warnings() const;
+  /// On stdout, each with the differences. The JSON object also gets the warnings.
+  void print_text(const std::string& summary) const;
+  void print_object(nlohmann::json summary) const;
+
+private:
+  void add_difference(const stored_state* before, const stored_state& after);
+  void check_messages(const stored_state& before, const stored_state& after);
+  void check_answers(const stored_state& before, const stored_state& after);
+  void check_alarms(const stored_state& before, const stored_state& after);
+  void warn(const stored_state& state, const char* risk, const std::string& text);
+
+  wall_time now_;
+  bool shows_differences_;
+  bool replaces_singleton_ = false;
+  nlohmann::json warnings_ = nlohmann::json::array();
+  std::uint64_t more_warnings_ = 0;
+  nlohmann::json differences_ = nlohmann::json::array();
+  std::size_t difference_bytes_ = 0;
+  std::uint64_t more_differences_ = 0;
+  std::vector<std::string> lines_;
+};
+
+} // namespace paxtor::tools
