@@ -43,6 +43,8 @@ result<registry::cell_parts> repaired_rows(const registry::cell& before,
 result<registry::save> repair_save(const stored_state& before, const stored_state& after) {
   if (after.kind != before.kind || after.key != before.key || after.type != before.type)
     return problem{R"(the filter must keep "kind", "key" and "type")"};
+  if (after.parts.empty() && !after.alarm && !after.tidy_at)
+    return problem{"the filter has left nothing of the state: use 'paxtor state erase'"};
   const auto old_cell = registry::cell_of(before);
   const auto new_cell = registry::cell_of(after);
   const auto rows = repaired_rows(old_cell, new_cell);

@@ -14,7 +14,7 @@ namespace paxtor::tools {
 /// The save that turns the cluster's state `before` into `after`, as an import has read it. It is
 /// one save of the changed parts, so a command that dies leaves nothing half done, and messages
 /// stay as their sender has written them. The registry refuses it if the key has changed since.
-/// ERRORS: another key or type, a new message, or more changes than one save takes.
+/// ERRORS: another key or type, an empty state, a new message, or more changes than one save takes.
 [[nodiscard]] result<registry::save> repair_save(const stored_state& before,
                                                  const stored_state& after);
 

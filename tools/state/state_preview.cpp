@@ -71,7 +71,9 @@ void change_preview::add_difference(const stored_state* before, const stored_sta
     ++more_differences_;
     return;
   }
-  const auto difference = difference_of(before, &after);
+  // C7: a state without parts and times ceases to exist.
+  const bool stays = !after.parts.empty() || after.alarm || after.tidy_at;
+  const auto difference = difference_of(before, stays ? &after : nullptr);
   differences_.push_back({{"kind", to_string(after.kind)},
                           {"key", nlohmann::json::parse(after.key)},
                           {"change", name_of_change(difference.change)},
