@@ -1,15 +1,18 @@
 // `paxtor state import` loses nothing: no state wakes before all are saved, and an edited export
-// does not overwrite a later change.
+// does not overwrite a later change. Nor does `paxtor state repair`.
 
 #include <csignal>
 #include <fstream>
 #include <functional>
 #include <memory>
+#include <sstream>
 #include <string>
 #include <thread>
 
 #include <doctest/doctest.h>
 
+#include "libpaxtor/base/digest.hpp"
+#include "libpaxtor/session/durable/outgoing_message.hpp"
 #include "test/system/cluster/support.hpp"
 
 namespace state_import_test {
@@ -48,17 +51,22 @@ struct import_cluster {
 
   [[nodiscard]] bool is_released(const std::string& key) const { return state(key)["schema"] == 1; }
 
-  /// Lets an import run in short steps, and kills it once `is_there`.
-  void interrupt_import(const std::string& text, const std::function<bool()>& is_there) const {
-    const auto importer =
-      mark.start({"state", "import", files.write("import.jsonl", text)}, variables);
+  /// Lets an import run in short steps, and leaves it stopped once `is_there`.
+  [[nodiscard]] std::unique_ptr<process> pause_import(const std::string& text, words flags,
+                                                      const std::function<bool()>& is_there) const {
+    flags.insert(flags.begin(), {"state", "import", files.write("import.jsonl", text)});
+    auto importer = mark.start(flags, variables);
     REQUIRE(eventually(in_time, [&] {
       importer->signal(SIGCONT);
       std::this_thread::sleep_for(30ms);
       importer->signal(SIGSTOP);
       return is_there();
     }));
-    importer->kill_now();
+    return importer;
+  }
+
+  void interrupt_import(const std::string& text, const std::function<bool()>& is_there) const {
+    pause_import(text, {}, is_there)->kill_now();
   }
 
   const scratch files;
@@ -100,6 +108,48 @@ std::string edited(std::string text, const std::string& from, const std::string&
 /// let it miss.
 void until_interrupted(const std::function<bool(const import_cluster&)>& attempt) {
   REQUIRE(eventually(5 * in_time, [&] { return attempt(import_cluster{}); }));
+}
+
+std::string job_line(const std::string& key, const std::string& job) {
+  const auto content =
+    paxtor::session::content_of_message({.receiver = job, .queued_ms = 1000, .id = job});
+  return R"({"kind":"message","key":")" + key + R"(","job":")" + job
+         + R"(","queued":"1970-01-01T00:00:01.000Z","answered":false,"bytes":")"
+         + paxtor::to_hex(content.view()) + "\"}\n";
+}
+
+/// The saved answer to a durable message.
+std::string answer_line(const std::string& key) {
+  return R"({"kind":"part","key":")" + key + R"(","hex_name":"696e3a31","bytes":"93c401780000"})"
+         + '\n';
+}
+
+/// Hosts durable counters, and calls them.
+struct counter_host {
+  explicit counter_host(const import_cluster& cluster)
+      : node(cluster.mark.client("host", cluster.voters, {"--listen", "127.0.0.1:0"})) {}
+
+  int increment(const std::string& name = "k") {
+    node->write_json({{"op", "increment"}, {"id", ++calls}, {"name", name}, {"durable", true}});
+    return answer(*node, calls, in_time).at("value").get<int>();
+  }
+
+  std::unique_ptr<process> node;
+  int calls = 0;
+};
+
+/// A repair of "k", whose filter has begun. It runs `sed` when the file "go" exists.
+std::unique_ptr<process> paused_repair(const import_cluster& cluster, const std::string& script) {
+  auto repair = cluster.mark.start(
+    {"state", "repair", "k", "--filter-timeout", "5min", "--", "sh", "-c",
+     R"(cd "$TMPDIR"; echo yes > begun; until [ -e go ]; do sleep 0.05; done; sed "$0")", script},
+    cluster.variables);
+  REQUIRE(eventually(in_time, [&] { return !cluster.files.read("begun").empty(); }));
+  return repair;
+}
+
+bool is_held(const import_cluster& cluster) {
+  return contains(cluster.run({"why", "k", "--json"}).out, "an operator holds it");
 }
 
 } // namespace
@@ -234,14 +284,8 @@ TEST_CASE("state import: an edited export overwrites a later change only with --
 
 TEST_CASE("state import: --restart brings a state back while a client calls") {
   const import_cluster cluster;
-  const auto host = cluster.mark.client("host", cluster.voters, {"--listen", "127.0.0.1:0"});
-  int calls = 0;
-  const auto increment = [&] {
-    const nlohmann::json order{
-      {"op", "increment"}, {"id", ++calls}, {"name", "k"}, {"durable", true}};
-    host->write_line(order.dump());
-    return answer(*host, calls, in_time).at("value").get<int>();
-  };
+  counter_host host{cluster};
+  const auto increment = [&] { return host.increment(); };
   REQUIRE(increment() == 1);
   const auto file = cluster.files.write("good.jsonl", cluster.must({"state", "export"}));
   REQUIRE(increment() == 2);
@@ -254,6 +298,199 @@ TEST_CASE("state import: --restart brings a state back while a client calls") {
     cluster.mark.start({"state", "import", file, "--overwrite", "--restart"}, cluster.variables);
   CHECK(eventually(in_time, [&] { return increment() == 2; }));
   CHECK(importer->wait(in_time) == 0);
+}
+
+TEST_CASE("state import: --restart brings many keys back, and no caller fails") {
+  const import_cluster cluster;
+  counter_host host{cluster};
+  const auto call_all = [&] {
+    for (int i = 0; i < 20; ++i)
+      host.increment("k" + std::to_string(i));
+  };
+  call_all();
+  auto text = cluster.must({"state", "export"});
+  for (int i = 0; i < 20; ++i)
+    text = edited(text, R"("count":1,)", R"("count":1000000,)");
+  for (int i = 0; i < 1000; ++i)
+    text += bank_line("m" + std::to_string(i), 1);
+  const auto importer =
+    cluster.mark.start({"state", "import", cluster.files.write("good.jsonl", text), "--overwrite",
+                        "--force", "--restart", "--timeout", "60s"},
+                       cluster.variables);
+  while (importer->running())
+    call_all();
+  REQUIRE_MESSAGE(importer->wait(in_time) == 0, importer->read_errors(1s));
+  for (int i = 0; i < 20; ++i)
+    CHECK(host.increment("k" + std::to_string(i)) > 1'000'000);
+}
+
+TEST_CASE("state import: --restart replaces a receiver that its sender tidies meanwhile") {
+  // It grows, so it is saved last, and in pages.
+  auto text = many_lines("") + bank_line("k", 7);
+  for (int row = 0; row < 3; ++row)
+    text +=
+      edited(row_line("k", row), R"("value":0)", R"("value":")" + std::string(600'000, 'x') + '"');
+  until_interrupted([&](const import_cluster& cluster) {
+    REQUIRE(cluster.import(bank_line("k", 1) + answer_line("k")).status == 0);
+    const auto importer =
+      cluster.pause_import(text, {"--overwrite", "--restart", "--timeout", "60s"},
+                           [&] { return !cluster.state("m0").is_null(); });
+    if (!cluster.state("m2000").is_null())
+      return false;
+    REQUIRE(cluster.import(bank_line("k", 1), {"--overwrite"}).status == 0);
+    importer->signal(SIGCONT);
+    if (importer->wait(in_time) != 0) {
+      // It may have lost its session while it stood still.
+      REQUIRE_FALSE(contains(importer->read_errors(1s), "has the version"));
+      return false;
+    }
+    CHECK(cluster.state("k")["value"] == 7);
+    return true;
+  });
+}
+
+TEST_CASE("state import: --dry-run shows an alarm that it would erase") {
+  const import_cluster cluster;
+  REQUIRE(cluster.import(bank_line("k", 2, far_alarm)).status == 0);
+  const auto file = cluster.files.write("old.jsonl", bank_line("k", 1));
+  CHECK(cluster.must({"state", "import", file, "--overwrite", "--dry-run"})
+        == "Would import: 0 created, 1 replaced, 0 unchanged, 0 skipped.\n"
+           "singleton \"k\": changed\n"
+           "  value: 2 -> 1\n"
+           "  alarm: \"2999-01-01T00:00:00.000Z\" -> (none)\n");
+  CHECK(cluster.state("k")["value"] == 2);
+  const auto many = nlohmann::json::parse(cluster.must(
+    {"state", "import", cluster.files.write("many.jsonl", many_lines("")), "--dry-run", "--json"}));
+  CHECK(many["differences"].size() == 1000);
+  CHECK(many["more_differences"] == 2000);
+}
+
+TEST_CASE("state import: it warns of what runs again or is lost, and the history records it") {
+  const import_cluster cluster;
+  REQUIRE(cluster
+            .import(bank_line("k", 2, far_alarm) + job_line("k", "stays") + job_line("k", "ship")
+                    + answer_line("k"))
+            .status
+          == 0);
+  const auto version = cluster.state("k")["version"].dump();
+  const auto old = bank_line("k", 1, edited(far_alarm, "2999", "2001")) + job_line("k", "charge")
+                   + job_line("k", "stays");
+  for (const auto& flags : {words{"--overwrite", "--dry-run"}, words{"--overwrite"}}) {
+    const auto result = cluster.import(old, flags);
+    INFO(result.err);
+    CHECK(result.json()["warnings"].size() == 4);
+    for (const auto* text : {"the job charge comes back", "the job ship is dropped",
+                             "forgets 1 durable message", "may ring again", "Other keys"})
+      CHECK(contains(result.err, text));
+  }
+  CHECK(eventually(in_time, [&] {
+    return contains(cluster.must({"history", "k"}),
+                    "import the singleton's state, replacing version " + version);
+  }));
+  CHECK(cluster.run({"history", "k", "--json"}).json()["orders"].size() == 2);
+}
+
+TEST_CASE("state import: a reader gets no hidden state, and all rows at the release") {
+  // So many rows do not fit into the state's own row of the store.
+  auto text = bank_line("first", 1, std::string{far_alarm} + R"(,"tag":"open")");
+  for (int row = 0; row < 200; ++row)
+    text += row_line("first", row);
+  text += many_lines("") + bank_line("last", 1);
+  until_interrupted([&](const import_cluster& cluster) {
+    cluster.interrupt_import(text, [&] { return !cluster.state("first").is_null(); });
+    if (!cluster.state("last").is_null())
+      return false;
+    const auto hidden = cluster.must({"state", "follow", "f", "--until-current"});
+    CHECK_FALSE(contains(hidden, R"("first")"));
+    const auto cursor =
+      nlohmann::json::parse(hidden.substr(hidden.rfind('{'))).at("cursor").get<std::string>();
+    REQUIRE(eventually(in_time, [&] { return cluster.import(text).status == 0; }));
+    std::istringstream released{
+      cluster.must({"state", "follow", "f", "--until-current", "--after", cursor})};
+    int changes = 0;
+    for (std::string line; std::getline(released, line);)
+      changes += contains(line, R"("tag":"open")") && contains(line, R"("schema":1)") ? 1 : 0;
+    CHECK(changes == 201);
+    return true;
+  });
+}
+
+TEST_CASE("state repair: a busy key loses no acknowledged change") {
+  const import_cluster cluster;
+  counter_host host{cluster};
+  int count = host.increment();
+  for (int round = 0; round < 8; ++round) {
+    const auto repair = cluster.mark.start(
+      {"state", "repair", "k", "--filter-timeout", "60s", "--", "sed", R"(s/"padding":"/&x/)"},
+      cluster.variables);
+    while (repair->running())
+      REQUIRE(host.increment() == ++count);
+    REQUIRE_MESSAGE(repair->wait(in_time) == 0, repair->read_errors(1s));
+  }
+  CHECK(host.increment() == count + 1);
+  CHECK(cluster.state("k")["value"]["padding"] == "xxxxxxxx");
+  CHECK(eventually(in_time, [&] {
+    return contains(cluster.must({"history", "k"}), "asked to repair");
+  }));
+}
+
+TEST_CASE("state repair: the key goes on unchanged after a bad filter") {
+  const import_cluster cluster;
+  REQUIRE(
+    cluster.import(edited(bank_line("k", 7), "7", "9007199254740993") + row_line("k", 1)).status
+    == 0);
+  const auto before = cluster.state("k");
+  const auto check = [&](const std::string& script, int status, const std::string& said,
+                         const std::string& flag = "--filter-timeout=60s") {
+    const auto result = cluster.run({"state", "repair", "k", flag, "--", "sh", "-c", script});
+    INFO(script, ": ", result.err);
+    CHECK(result.status == status);
+    CHECK(contains(result.err + result.out, said));
+    CHECK_FALSE(is_held(cluster));
+    CHECK(cluster.state("k") == before);
+  };
+  check("sed s/9007199254740993/1/; exit 3", 1, "status 3");
+  check("cat; kill -9 $$", 1, "signal 9");
+  check("cat; sleep 600 | sleep 600", 75, "--filter-timeout", "--filter-timeout=100ms");
+  check("yes", 1, "has written more than");
+  check("true", 64, "empty");
+  check("head -n 2", 64, "truncated");
+  check("grep singleton", 64, "lines that it does not change");
+  check("grep paxtor-state", 64, "one state");
+  check(R"(sed 's/"k"/"other"/')", 64, "must keep");
+  check("sed s/9007199254740993/9007199254740992/", 64, "rounded");
+  check("sed s/9007199254740993/1/", 0, "value: 9007199254740993 -> 1", "--dry-run");
+  check("cat", 0, "changed nothing");
+  CHECK(cluster.run({"state", "repair", "k"}).status == 64);
+  CHECK(cluster.run({"state", "repair", "k", "--", cluster.files.file("missing")}).status == 127);
+  CHECK(cluster.run({"state", "repair", "other", "--", "cat"}).status == 1);
+}
+
+TEST_CASE("state repair: while the filter runs") {
+  const import_cluster cluster;
+  REQUIRE(cluster.import(bank_line("k", 1) + answer_line("k")).status == 0);
+  const auto repair = paused_repair(cluster, R"(s/"value":1/"value":7/)");
+  REQUIRE(is_held(cluster));
+  const auto finish_after = [&](const std::string& text) {
+    REQUIRE(cluster.import(text, {"--overwrite"}).status == 0);
+    (void)cluster.files.write("go", "");
+    return repair->wait(in_time);
+  };
+  SUBCASE("a sender may erase its answer") {
+    CHECK(finish_after(bank_line("k", 1)) == 0);
+    CHECK(cluster.state("k")["value"] == 7);
+    CHECK_FALSE(contains(cluster.must({"state", "export"}), "hex_name"));
+  }
+  SUBCASE("any other change stays, and the repair fails") {
+    CHECK(finish_after(bank_line("k", 2)) == 77);
+    CHECK(cluster.state("k")["value"] == 2);
+  }
+  SUBCASE("a signal ends the filter and the hold") {
+    repair->signal(SIGTERM);
+    CHECK(repair->wait(in_time) == 128 + SIGTERM);
+    CHECK(cluster.state("k")["value"] == 1);
+  }
+  CHECK_FALSE(is_held(cluster));
 }
 
 } // namespace state_import_test
