@@ -373,6 +373,13 @@ void cell_cache::scan_parts(index spill, std::string_view prefix, std::string_vi
                   part_row_key(spill, std::max(prefix, from)), with_parts, visit);
 }
 
+void cell_cache::scan_part_rows(const std::string& from,
+                                const spilled_parts::visitor& visit) const {
+  const auto first = part_row_key({}, {});
+  spilled_.scan(store_in_use(), storage_.limits, first.substr(0, 1), std::max(first, from), true,
+                visit);
+}
+
 bool cell_cache::has_part(const kept_cell& kept, std::string_view prefix) const {
   const auto first = kept.content.parts.lower_bound(prefix);
   bool found = first != kept.content.parts.end() && first->first.starts_with(prefix);
@@ -418,8 +425,7 @@ void cell_cache::save_part_rows(image_writer& out, bool whole, bool with_erased)
   };
   if (!whole)
     return spilled_.for_each_unmerged(save);
-  const auto first = part_row_key({}, {});
-  spilled_.scan(store_in_use(), storage_.limits, first.substr(0, 1), first, true, save);
+  scan_part_rows({}, save);
 }
 
 // -- changing -------------------------------------------------------------------------------------

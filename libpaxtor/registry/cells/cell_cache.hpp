@@ -106,6 +106,8 @@ public:
   void scan_parts(index spill, std::string_view prefix, std::string_view from, bool with_parts,
                   const spilled_parts::visitor& visit) const;
   void replace_part(const cell_row& before, index stamp, const blob& bytes);
+  /// D10: visits the rows of all spills from the row key `from` on, with their bytes.
+  void scan_part_rows(const std::string& from, const spilled_parts::visitor& visit) const;
   /// Whether the name of a part begins so, in the cell's row or in its spill. REQUIRES: `kept` has
   /// its parts.
   [[nodiscard]] bool has_part(const kept_cell& kept, std::string_view prefix) const;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <set>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -9,6 +10,7 @@
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/registry/cells/cell_feed.hpp"
+#include "libpaxtor/registry/cells/row_feed.hpp"
 #include "libpaxtor/registry/history/event_recorder.hpp"
 #include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/registry/level.hpp"
@@ -148,6 +150,24 @@ void note_sweep(index at, index spill, const std::vector<spill_change>& changes,
   saves.add_sweep(at, erased, marks);
 }
 
+/// D10: the parts that a save adds to the cell's row, changes in it, or takes from it.
+std::vector<std::string> changed_in_cell_row(const cell_parts& before, const cell_parts& written,
+                                             const std::vector<spill_change>& spills) {
+  std::set<std::string_view> names;
+  for (const auto& [name, bytes] : written)
+    if (const auto old = before.find(name);
+        old != before.end() ? old->second != bytes : !bytes.empty())
+      names.insert(name);
+  for (const auto& change : spills) {
+    const auto name = name_of_part(change.before);
+    if (before.contains(name))
+      names.insert(name);
+    else if (!change.bytes.empty())
+      names.erase(name);
+  }
+  return {names.begin(), names.end()};
+}
+
 /// What operators read while a stopped singleton cannot say so itself.
 constexpr const char* stopped_with_messages =
   "it is stopped, so its messages wait until a call starts it";
@@ -241,6 +261,13 @@ refusal cells::write(index at, std::uint64_t now_ms, const registry::save& cmd,
   const auto old_stamp = changed ? cache_.stamp_of(cmd.kind, cmd.key) : index{};
   if (continues)
     note_sweep(at, before.spill, spills, cache_, saves_);
+  if (journal_.is_recording() && has_large_row(after)) {
+    row_journal::edit edit;
+    if (!cmd.replace && has_large_row(before))
+      edit = {cache_.stamp_of(cmd.kind, cmd.key),
+              changed_in_cell_row(before.content.parts, cmd.parts, spills)};
+    journal_.add({at.value, row_key(cmd.kind, cmd.key.text())}, std::move(edit));
+  }
   const auto change_cell = [&](std::optional<kept_cell>& kept) {
     auto& parts = after.content.parts;
     if (kept && !cmd.replace)
@@ -297,6 +324,8 @@ void cells::note_for_feed(state_kind kind, const term& key, const kept_cell& bef
 
 feed_page cells::read_feed(const feed_filter& filter, const feed_position& from,
                            std::size_t page_bytes, bool keeps_shortcuts) const {
+  if (filter.key == all_rows_key)
+    return read_row_feed(cache_, journal_, entry_, from, page_bytes);
   return registry::read_feed({cache_, erasures_, saves_, entry_}, filter, from, page_bytes,
                              keeps_shortcuts);
 }
@@ -330,6 +359,9 @@ void cells::amend(const term& name, const std::function<void(kept_cell&)>& chang
                 // One entry may complete a stop and take it back. The first has noted the row.
                 if (kept && level_ >= feed_level && old_stamp != entry_)
                   saves_.add(name.text(), old_stamp, entry_, {}, *kept);
+                if (kept && journal_.is_recording() && has_large_row(*kept))
+                  journal_.add({entry_.value, row_key(state_kind::singleton, name.text())},
+                               {old_stamp, std::vector<std::string>{}});
               });
 }
 

@@ -18,6 +18,7 @@
 #include "libpaxtor/registry/cells/cell_cache.hpp"
 #include "libpaxtor/registry/cells/recent_erasures.hpp"
 #include "libpaxtor/registry/cells/recent_saves.hpp"
+#include "libpaxtor/registry/cells/row_journal.hpp"
 #include "libpaxtor/registry/effects.hpp"
 #include "libpaxtor/registry/feed_messages.hpp"
 #include "libpaxtor/registry/table.hpp"
@@ -96,7 +97,7 @@ public:
   [[nodiscard]] stored_state page_of(state_kind kind, const term& key, const kept_cell& kept,
                                      std::string_view next_part = {},
                                      std::size_t page_bytes = 0) const;
-  /// D9: as in cell_feed.hpp.
+  /// D9, D10: as in cell_feed.hpp and row_feed.hpp.
   [[nodiscard]] feed_page read_feed(const feed_filter& filter, const feed_position& from,
                                     std::size_t page_bytes, bool keeps_shortcuts) const;
   /// As machine::track_cells.
@@ -139,6 +140,7 @@ private:
   std::map<index, std::string> discarded_;
   recent_erasures erasures_;
   recent_saves saves_;
+  mutable row_journal journal_;
   bool tracks_changes_ = false;
   std::vector<std::uint64_t> changed_;
 };

@@ -157,20 +157,24 @@ term key_of_row(std::string_view key) {
   return term::from_canonical(std::string{key.substr(1)});
 }
 
+blob head_of(const kept_cell& kept) {
+  image_writer head;
+  save_times(head, kept);
+  save_definition(head, kept);
+  for (const auto sum : {kept.part_bytes, kept.receipts, kept.value_bytes, kept.spilled_bytes})
+    head.number(sum);
+  head.number(kept.spill.value);
+  save_extension(head, kept.content.extension);
+  return blob{head.take()};
+}
+
 cell_row row_of(state_kind kind, const term& key, index stamp, const kept_cell* kept) {
   cell_row row{row_key(kind, key.text()), stamp};
   if (kept == nullptr)
     return row;
   row.alarm_ms = kept->active_alarm_ms();
   row.expiry_ms = kept->active_expiry_ms();
-  image_writer head;
-  save_times(head, *kept);
-  save_definition(head, *kept);
-  for (const auto sum : {kept->part_bytes, kept->receipts, kept->value_bytes, kept->spilled_bytes})
-    head.number(sum);
-  head.number(kept->spill.value);
-  save_extension(head, kept->content.extension);
-  row.head = blob{head.take()};
+  row.head = head_of(*kept);
   image_writer parts;
   parts.reserve(kept->part_bytes - kept->spilled_bytes);
   save_parts(parts, kept->content.parts);

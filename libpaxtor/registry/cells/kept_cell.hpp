@@ -86,6 +86,8 @@ void save_cell(image_writer& out, const kept_cell& kept);
 [[nodiscard]] state_kind kind_of_row(std::string_view key);
 [[nodiscard]] term key_of_row(std::string_view key);
 
+/// The `cell_row::head`. Archives store it too, so every later release must read it.
+[[nodiscard]] blob head_of(const kept_cell& kept);
 /// `kept` is null for a cell that was erased.
 [[nodiscard]] cell_row row_of(state_kind kind, const term& key, index stamp, const kept_cell* kept);
 /// None if the row is erased or malformed. Without `with_parts`, its parts are not read.

@@ -4,11 +4,13 @@
 #include <variant>
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/registry/row_page.hpp"
 
 namespace paxtor::session {
 
 duration feed_followers::refresh_of(const feed& state) {
-  return state.request.filter.key.empty() ? feed_refresh : key_feed_refresh;
+  const auto& key = state.request.filter.key;
+  return key.empty() || key == registry::all_rows_key ? feed_refresh : key_feed_refresh;
 }
 
 void feed_followers::set_timer(std::uint64_t follower, feed& state,

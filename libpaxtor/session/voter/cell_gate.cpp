@@ -7,6 +7,7 @@
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/paxos/loss_probe.hpp"
 #include "libpaxtor/registry/cells/kept_cell.hpp"
+#include "libpaxtor/registry/row_page.hpp"
 
 namespace paxtor::session {
 
@@ -36,10 +37,13 @@ prefetch_order::range rows_for(const registry::query_changes& feed) {
   constexpr auto most = registry::max_feed_page_bytes / registry::cell_overhead;
   const auto& filter = feed.filter;
   const auto& from = feed.from;
-  if (!filter.key.empty())
+  const bool wants_rows = filter.key == registry::all_rows_key;
+  if (!filter.key.empty() && !wants_rows)
     return {registry::row_key(state_kind::singleton, filter.key), 1, true};
   if (from.since.valid() && !from.next_key)
     return {from.next_change.key, most, false, {}, from.next_change.number};
+  if (wants_rows)
+    return {from.next_key.value_or(""), most, true};
   const auto first = std::max(from.next_key.value_or(""), registry::key_head(filter.prefix));
   return {registry::row_key(state_kind::singleton, first), most, true, {.type = filter.type}};
 }
