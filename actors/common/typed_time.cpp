@@ -1,11 +1,13 @@
 #include "actors/common/typed_time.hpp"
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <ctime>
 #include <optional>
 #include <string_view>
+#include <utility>
 
 #include "libpaxtor/base/text.hpp"
 
@@ -66,7 +68,7 @@ bool scan_clock(time_scanner& in, typed_time& out) {
     return false;
   if (in.skip(":") && !in.number(2, 60, fields.tm_sec))
     return false;
-  if (in.skip(".")) {
+  if (in.skip(".") || in.skip(",")) {
     for (int digit = 0, unit = 100; in.number(1, 9, digit); unit /= 10)
       out.fraction += std::chrono::milliseconds{digit * unit};
   }
@@ -75,7 +77,7 @@ bool scan_clock(time_scanner& in, typed_time& out) {
 
 bool scan_zone(time_scanner& in, typed_time& out) {
   in.skip(" ");
-  if (in.skip("Z") || in.skip("UTC")) {
+  if (in.skip("z") || in.skip("utc") || in.skip("gmt")) {
     out.offset.emplace(0);
   } else if (const bool west = in.skip("-"); west || in.skip("+")) {
     int hours = 0;
@@ -94,22 +96,81 @@ std::optional<typed_time> scan_time(std::string_view text, wall_time now) {
   if (time_scanner in{text}; scan_date(in, found.fields)) {
     const bool complete =
       in.at_end()
-      || ((in.skip("T") || in.skip(" ")) && scan_clock(in, found) && scan_zone(in, found));
+      || ((in.skip("t") || in.skip(" ")) && scan_clock(in, found) && scan_zone(in, found));
     return complete ? std::optional{found} : std::nullopt;
   }
-  const auto seconds = std::chrono::system_clock::to_time_t(now);
-  ::localtime_r(&seconds, &found.fields);
-  found.fields.tm_sec = 0;
-  time_scanner in{text};
-  return scan_clock(in, found) && in.at_end() ? std::optional{found} : std::nullopt;
+  if (time_scanner in{text}; !scan_clock(in, found) || !scan_zone(in, found))
+    return std::nullopt;
+  const auto seconds =
+    std::chrono::system_clock::to_time_t(now + found.offset.value_or(std::chrono::minutes{}));
+  std::tm today{};
+  (found.offset ? ::gmtime_r : ::localtime_r)(&seconds, &today);
+  found.fields.tm_year = today.tm_year;
+  found.fields.tm_mon = today.tm_mon;
+  found.fields.tm_mday = today.tm_mday;
+  return found;
+}
+
+/// In lower case, with single spaces, and without the brackets or quotes of a log line.
+std::string plain_time_text(std::string_view text) {
+  text = trimmed(text);
+  if (text.size() > 2
+      && ((text.front() == '[' && text.back() == ']')
+          || (text.front() == '"' && text.back() == '"')))
+    text = text.substr(1, text.size() - 2);
+  auto plain = join_text(split(text, ' '), " ");
+  for (auto& letter : plain)
+    if (letter >= 'A' && letter <= 'Z')
+      letter = static_cast<char>(letter - 'A' + 'a');
+  return plain;
+}
+
+/// Returns the unit as `parse_duration` reads it.
+std::string_view short_time_unit(std::string_view word) {
+  constexpr std::array<std::string_view, 7> words{"days", "hours",   "hrs", "minutes",
+                                                  "mins", "seconds", "secs"};
+  for (const auto plural : words)
+    if (word == plural || word == plural.substr(0, plural.size() - 1))
+      return word.substr(0, 1);
+  return word;
+}
+
+std::optional<std::chrono::milliseconds> scan_time_ago(std::string_view text) {
+  constexpr std::string_view digits = "0123456789.";
+  constexpr std::string_view ago = " ago";
+  if (const auto single = parse_duration(text == "now" ? "0s" : text))
+    return *single;
+  text.remove_suffix(text.ends_with(ago) ? ago.size() : 0);
+  std::chrono::milliseconds sum{};
+  do {
+    const auto number = text.substr(0, text.find_first_not_of(digits));
+    text.remove_prefix(number.size());
+    const auto unit = text.substr(0, text.find_first_of(digits));
+    text.remove_prefix(unit.size());
+    const auto term = parse_duration(std::string{number}.append(short_time_unit(trimmed(unit))));
+    if (!term || trimmed(unit).empty())
+      return std::nullopt;
+    sum += *term;
+  } while (!text.empty());
+  return sum;
+}
+
+/// `summer` is a `tm_isdst`. Returns the time, and whether summer time was in force then.
+std::pair<wall_time, bool> resolve_typed_time(typed_time typed, int summer) {
+  typed.fields.tm_isdst = summer;
+  const std::chrono::seconds seconds{typed.offset ? ::timegm(&typed.fields)
+                                                  : std::mktime(&typed.fields)};
+  const wall_time time{seconds + typed.fraction - typed.offset.value_or(std::chrono::minutes{})};
+  return {std::max(time, wall_time{}), typed.fields.tm_isdst > 0};
 }
 
 } // namespace
 
 result<wall_time> parse_past_time(const std::string& text, wall_time now, missing_zone zone) {
-  if (const auto ago = parse_duration(trimmed(text)))
+  const auto plain = plain_time_text(text);
+  if (const auto ago = scan_time_ago(plain))
     return now - *ago;
-  auto found = scan_time(trimmed(text), now);
+  const auto found = scan_time(plain, now);
   if (!found)
     return problem{"'" + shortened(text)
                    + "' is not a time: write a duration such as 90min, or a time such as "
@@ -118,11 +179,21 @@ result<wall_time> parse_past_time(const std::string& text, wall_time now, missin
   if (!found->offset && zone == missing_zone::refused)
     return problem{"'" + text + "' has no time zone: write a time such as 2026-01-31T03:12:11Z"};
   // The C library finds out whether it was summer time.
-  found->fields.tm_isdst = -1;
-  const std::chrono::seconds seconds{found->offset ? ::timegm(&found->fields)
-                                                   : std::mktime(&found->fields)};
-  const wall_time time{seconds + found->fraction - found->offset.value_or(std::chrono::minutes{})};
-  return std::max(time, wall_time{});
+  return resolve_typed_time(*found, -1).first;
+}
+
+result<std::vector<wall_time>> readings_of_past_time(const std::string& text, wall_time now) {
+  if (const auto typed = scan_time(plain_time_text(text), now)) {
+    const auto [as_summer, first_is_summer] = resolve_typed_time(*typed, 1);
+    const auto [as_winter, second_is_summer] = resolve_typed_time(*typed, 0);
+    // Elsewhere one reading confirms itself, and the other does not.
+    if (first_is_summer != second_is_summer)
+      return std::vector{std::min(as_summer, as_winter), std::max(as_summer, as_winter)};
+  }
+  const auto time = parse_past_time(text, now, missing_zone::local);
+  if (!time)
+    return problem{time.why()};
+  return std::vector{*time};
 }
 
 } // namespace paxtor::actors
