@@ -8,6 +8,7 @@
 #include <fstream>
 #include <iostream>
 #include <optional>
+#include <set>
 #include <string>
 #include <thread>
 #include <vector>
@@ -25,7 +26,9 @@
 #include "tools/cli/owners.hpp"
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
+#include "tools/commands/archive_commands.hpp"
 #include "tools/commands/commands.hpp"
+#include "tools/state/mirror_connection.hpp"
 #include "tools/state/state_census.hpp"
 #include "tools/state/state_digests.hpp"
 #include "tools/state/state_file.hpp"
@@ -44,6 +47,7 @@ struct state_args : query_args {
   bool only_locks = false;
   bool only_singletons = false;
   std::optional<std::string> from;
+  std::optional<std::string> at;
   // get
   std::optional<std::string> map;
   // list
@@ -57,6 +61,8 @@ struct state_args : query_args {
   // erase
   std::optional<std::uint64_t> if_version;
   // export
+  std::vector<std::string> keys;
+  std::optional<std::string> keys_file;
   bool skip_damaged = false;
   // import
   std::string file;
@@ -88,6 +94,8 @@ state_source open_source(const state_args& args, std::chrono::milliseconds patie
     throw failure{"the prefix is not UTF-8", exit_usage};
   if (!args.from)
     return {args.given, patience};
+  if (args.at || (!args.skip_damaged && is_sql_file(*args.from, sql_file_kind::archive)))
+    return {*args.from, args.at.value_or("latest")};
   progress_reporter progress;
   return {*args.from, args.skip_damaged, progress};
 }
@@ -299,29 +307,77 @@ int run_state_erase(const state_args& args, std::chrono::milliseconds patience) 
 void print_export(state_source& source, const stored_state& first_page, digest_writer& digests) {
   if (first_page.schema == registry::unfinished_import_schema) {
     complain("warning: " + first_page.key + " is left out, because its import has not finished", 0);
+  } else if (first_page.version == 0) {
+    mention("the " + to_string(first_page.kind) + " " + first_page.key
+            + " had no state then, so an import erases it");
+    std::cout << export_line(first_page) << '\n';
+    digests.add(first_page);
   } else if (const auto state = source.with_all_parts(first_page)) {
     std::cout << export_line(*state) << '\n';
     digests.add(*state);
   }
 }
 
-int export_one_key(const state_args& args, std::chrono::milliseconds patience) {
-  const auto name = typed_key(*args.key);
+/// Those of --key and --keys, each once.
+std::vector<key> keys_to_export(const state_args& args) {
+  auto words = args.keys;
+  if (args.keys_file) {
+    std::ifstream file;
+    if (*args.keys_file != "-")
+      file.open(*args.keys_file);
+    auto& input = *args.keys_file != "-" ? file : std::cin;
+    constexpr std::string_view byte_order_mark = "\xef\xbb\xbf";
+    for (std::string text; std::getline(input, text);) {
+      text.erase(0, text.starts_with(byte_order_mark) ? byte_order_mark.size() : 0);
+      if (!trimmed(text).empty())
+        words.emplace_back(trimmed(text));
+    }
+    if (!input.eof())
+      throw failure{"cannot read " + *args.keys_file + ": " + std::strerror(errno),
+                    exit_unavailable};
+  }
+  if (words.empty())
+    throw failure{"--keys got no key: give one on each line", exit_failure};
+  std::vector<key> names;
+  std::set<std::string> seen;
+  for (const auto& word : words)
+    if (auto name = typed_key(word); seen.insert(name.text()).second)
+      names.push_back(std::move(name));
+  return names;
+}
+
+int export_named_keys(const state_args& args, std::chrono::milliseconds patience) {
+  const auto names = keys_to_export(args);
   auto source = open_source(args, patience);
-  // Before any output: an import behind a pipe must fail, too, if the key has no state.
-  const auto states = states_of_key(source, args, name);
   digest_writer digests;
-  std::cout << first_export_line() << '\n';
-  for (const auto& state : states)
-    print_export(source, state, digests);
+  for (const auto& name : names) {
+    std::vector<stored_state> states;
+    for (const auto kind : chosen_kinds(args)) {
+      if (auto state = source.get(kind, name))
+        states.push_back(std::move(*state));
+      else if (auto erasure = source.erasure_of(kind, name))
+        states.push_back(std::move(*erasure));
+    }
+    // Before the last line, so that an import behind a pipe fails too.
+    if (states.empty())
+      throw failure{name.text() + " has no saved state"
+                      + (source.time_of_moment() ? " at any moment of the archive: check the key. "
+                                                   "If it is newer, use 'paxtor state erase'"
+                                                 : ""),
+                    exit_failure};
+    if (&name == &names.front())
+      std::cout << first_export_line(source.time_of_moment()) << '\n';
+    for (const auto& state : states)
+      print_export(source, state, digests);
+  }
   std::cout << last_export_line(digests) << '\n';
   flush_output();
   return exit_ok;
 }
 
 int run_state_export(const state_args& args, std::chrono::milliseconds patience) {
-  if (args.key)
-    return export_one_key(args, patience);
+  if (!args.keys.empty() || args.keys_file)
+    return export_named_keys(args, patience);
   auto source = open_source(args, patience);
   // With a prefix or one kind, the share of the work is unknown.
   const bool is_whole = !args.prefix && chosen_kinds(args).size() > 1;
@@ -330,7 +386,7 @@ int run_state_export(const state_args& args, std::chrono::milliseconds patience)
   std::uint64_t done = 0;
   progress_reporter progress;
   digest_writer digests;
-  std::cout << first_export_line() << '\n';
+  std::cout << first_export_line(source.time_of_moment()) << '\n';
   const auto take = [&](const std::vector<stored_state>& page) {
     for (const auto& state : page) {
       print_export(source, state, digests);
@@ -452,8 +508,11 @@ void add_kind_flags(CLI::App& sub, state_args& args) {
 void add_source_flags(CLI::App& sub, state_args& args) {
   add_kind_flags(sub, args);
   add_optional_word(sub, "--from", args.from,
-                    "read a snapshot file or a stopped voter's data directory, and not the cluster")
+                    "read an archive, a snapshot file or a stopped voter's data directory")
     ->type_name("PATH");
+  add_optional_word(sub, "--at", args.at, std::string{"the archive's time, "} + archive_time_help)
+    ->type_name("TIME")
+    ->needs("--from");
   add_query_flags(sub, args);
 }
 
@@ -495,19 +554,25 @@ void add_state_readers(CLI::App& group, command_line& line) {
     const auto [sub, args] = add_query(
       group, line, "export", "Write the saved states to stdout, as JSON lines", run_state_export);
     auto* prefix = add_optional_word(*sub, "PREFIX", args->prefix, state_prefix_help);
-    add_optional_word(*sub, "--key", args->key, "only this key; status 1 if it has no state")
+    sub->add_option("--key", args->keys, "only this key, repeatable; status 1 if it has no state")
       ->type_name("KEY")
+      ->allow_extra_args(false)
+      ->excludes(prefix);
+    add_optional_word(*sub, "--keys", args->keys_file, "the same for each line of FILE; - is stdin")
+      ->type_name("FILE")
       ->excludes(prefix);
     add_source_flags(*sub, *args);
     sub
       ->add_flag("--skip-damaged", args->skip_damaged,
                  "leave out the states of a data directory that cannot be read")
+      ->excludes("--at")
       ->needs("--from");
     sub->remove_option(sub->get_option("--json"));
     sub->footer(
       R"(From a running cluster, each state is whole, but the states are of different moments. With
 --from, all are of one moment. If you edit the export, keep its last line: with it, an import
-notices that a state has changed meanwhile.
+notices that a state has changed meanwhile. From an archive, a named key that had no state then
+is exported as erased.
 
 Example:
   paxtor state export --from nightly.snap > states.jsonl)");
@@ -585,6 +650,8 @@ void add_state_command(CLI::App& app, command_line& line) {
   group->require_subcommand(1);
   group->footer("Example:\n  paxtor state list");
   add_state_readers(*group, line);
+  add_archive_command(*group, line);
+  add_past_commands(*group, line);
   add_follow_commands(*group, line);
   add_state_writers(*group, line);
 }

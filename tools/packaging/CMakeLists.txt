@@ -23,7 +23,7 @@ add_custom_target(paxtor_manual ALL DEPENDS "${manual}/man/man1/paxtor.1.gz" "${
 
 install(DIRECTORY "${manual}/" DESTINATION "${CMAKE_INSTALL_DATADIR}" COMPONENT program)
 # systemd looks here below /usr and /usr/local.
-install(FILES paxtor@.service DESTINATION lib/systemd/system COMPONENT program)
+install(FILES paxtor@.service paxtor-archive.service DESTINATION lib/systemd/system COMPONENT program)
 install(FILES sysusers.conf RENAME paxtor.conf DESTINATION lib/sysusers.d COMPONENT program)
 # Below /etc wherever the rest goes, so only packages have it.
 install(FILES paxtor.json DESTINATION /etc/paxtor COMPONENT settings EXCLUDE_FROM_ALL)

@@ -16,30 +16,35 @@ namespace paxtor::tools {
 
 namespace {
 
+std::string name_of_sql_file(sql_file_kind kind) {
+  return kind == sql_file_kind::mirror ? "mirror" : "archive";
+}
+
 /// Reads the header without SQLite, which would recover or checkpoint another program's database.
-bool is_empty_or_mirror(int fd) {
+bool is_of_sql_kind(int fd, sql_file_kind kind, bool may_be_empty) {
   constexpr off_t application_id_offset = 68;
   struct stat about {};
   if (::fstat(fd, &about) != 0 || !S_ISREG(about.st_mode))
     return false;
   std::uint32_t id = 0;
-  return about.st_size == 0
+  return (may_be_empty && about.st_size == 0)
          || (::pread(fd, &id, sizeof id, application_id_offset) > 0
-             && ntohl(id) == mirror_connection::application_id);
+             && ntohl(id) == static_cast<std::uint32_t>(kind));
 }
 
 /// The lock is a `flock`, which is independent of SQLite's locks and ends with the process.
-net::channel lock_mirror_file(const std::string& path) {
+net::channel lock_mirror_file(const std::string& path, sql_file_kind kind) {
   net::channel file{::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOCTTY, 0600)};
   if (file.fd() < 0)
     throw failure{"cannot open " + path + ": " + net::errno_text(errno), exit_unavailable};
-  if (!is_empty_or_mirror(file.fd()))
-    throw failure{path + " is not a mirror, and stays as it is: give the path of a new file",
+  if (!is_of_sql_kind(file.fd(), kind, true))
+    throw failure{path + (kind == sql_file_kind::mirror ? " is not a mirror" : " is not an archive")
+                    + ", and stays as it is: give the path of a new file",
                   exit_failure};
   if (::flock(file.fd(), LOCK_EX | LOCK_NB) == 0)
     return file;
   if (errno == EWOULDBLOCK)
-    throw failure{"another 'paxtor state mirror' writes " + path
+    throw failure{"another 'paxtor state " + name_of_sql_file(kind) + "' writes " + path
                     + ": stop that one, or give another file",
                   exit_busy};
   throw failure{"cannot lock " + path + ": " + net::errno_text(errno), exit_unavailable};
@@ -104,6 +109,40 @@ failure mirror_failure(const std::string& path, int code, const std::string& mes
   }
 }
 
+failure sql_file_failure(sql_file_kind kind, const std::string& path, int code,
+                         const std::string& message) {
+  if (kind == sql_file_kind::mirror)
+    return mirror_failure(path, code, message);
+  const auto finding = path + ": " + message;
+  switch (code & 0xff) {
+    case SQLITE_FULL:
+    case SQLITE_IOERR:
+      return {finding
+                + ". The disk is full or failing. The archived moments stay: make room, or start "
+                  "the archive again with a shorter --keep",
+              exit_unavailable};
+    case SQLITE_CANTOPEN:
+    case SQLITE_READONLY:
+      return {finding
+                + ". Run this command as the file's owner, who must be able to write its directory",
+              exit_unavailable};
+    default:
+      return {finding + ". The archive is damaged: use another one, or a backup", exit_failure};
+  }
+}
+
+sql_value value_of_column(sqlite3_stmt* statement, int column) {
+  const auto type = sqlite3_column_type(statement, column);
+  if (type == SQLITE_INTEGER)
+    return std::int64_t{sqlite3_column_int64(statement, column)};
+  if (type != SQLITE_TEXT && type != SQLITE_BLOB)
+    return {};
+  const auto* data = static_cast<const char*>(sqlite3_column_blob(statement, column));
+  const std::string_view bytes{data != nullptr ? data : "",
+                               static_cast<std::size_t>(sqlite3_column_bytes(statement, column))};
+  return type == SQLITE_TEXT ? sql_value{bytes} : sql_value{sql_blob{bytes}};
+}
+
 int bind_sql_value(sqlite3_stmt* statement, int position, const sql_value& value) {
   if (const auto* number = std::get_if<std::int64_t>(&value))
     return sqlite3_bind_int64(statement, position, *number);
@@ -112,12 +151,21 @@ int bind_sql_value(sqlite3_stmt* statement, int position, const sql_value& value
     return sqlite3_bind_text64(statement, position, text->empty() ? "" : text->data(), text->size(),
                                SQLITE_STATIC, SQLITE_UTF8);
   if (const auto* binary = std::get_if<sql_blob>(&value))
-    return sqlite3_bind_blob64(statement, position, binary->bytes.data(), binary->bytes.size(),
-                               SQLITE_STATIC);
+    return sqlite3_bind_blob64(statement, position,
+                               binary->bytes.empty() ? "" : binary->bytes.data(),
+                               binary->bytes.size(), SQLITE_STATIC);
   return sqlite3_bind_null(statement, position);
 }
 
 } // namespace
+
+bool is_sql_file(const std::string& path, sql_file_kind kind) {
+  // To open a pipe would disturb its writer.
+  if (struct stat about{}; ::stat(path.c_str(), &about) != 0 || !S_ISREG(about.st_mode))
+    return false;
+  const net::channel file{::open(path.c_str(), O_RDONLY | O_CLOEXEC)};
+  return is_of_sql_kind(file.fd(), kind, false);
+}
 
 void mirror_connection::closer::operator()(sqlite3* db) const {
   sqlite3_close(db);
@@ -127,21 +175,37 @@ void mirror_connection::closer::operator()(sqlite3_stmt* statement) const {
   sqlite3_finalize(statement);
 }
 
-mirror_connection::mirror_connection(std::string path, std::function<void()> pause)
-    : path_(std::move(path)), pause_(std::move(pause)), lock_(lock_mirror_file(path_)) {
+void mirror_connection::open(int flags) {
   // SQLite gives names such as ":memory:" and "file:x" a meaning.
   const auto name = path_.starts_with('/') ? path_ : "./" + path_;
   sqlite3* db = nullptr;
-  const auto code =
-    sqlite3_open_v2(name.c_str(), &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, nullptr);
+  const auto code = sqlite3_open_v2(name.c_str(), &db, flags | SQLITE_OPEN_NOMUTEX, nullptr);
   db_.reset(db);
   if (code != SQLITE_OK)
-    throw mirror_failure(path_, code, sqlite3_errstr(code));
+    throw sql_file_failure(kind_, path_, code, sqlite3_errstr(code));
   sqlite3_extended_result_codes(db, 1);
+}
+
+mirror_connection::mirror_connection(std::string path, sql_file_kind kind)
+    : path_(std::move(path)), kind_(kind), pause_([this] {
+        throw failure{"another program keeps " + path_ + " locked: try again", exit_busy};
+      }) {
+  constexpr int lock_patience_ms = 60'000;
+  open(SQLITE_OPEN_READONLY);
+  sqlite3_busy_timeout(db_.get(), lock_patience_ms);
+}
+
+mirror_connection::mirror_connection(std::string path, std::function<void()> pause,
+                                     sql_file_kind kind)
+    : path_(std::move(path)),
+      kind_(kind),
+      pause_(std::move(pause)),
+      lock_(lock_mirror_file(path_, kind)) {
+  open(SQLITE_OPEN_READWRITE);
   // They are left from an earlier file of this name. If a reader still has that open, SQLite would
   // trust them, and mix the pages of the two files.
   if (!is_in_wal_mode(lock_.fd()))
-    for (const auto& stale : side_paths_of(db))
+    for (const auto& stale : side_paths_of(db_.get()))
       if (::unlink(stale.c_str()) != 0 && errno != ENOENT)
         throw failure{"cannot remove " + stale
                         + ", which belongs to an earlier file: " + net::errno_text(errno),
@@ -185,9 +249,9 @@ bool mirror_connection::must_repeat(int code) const {
     return false;
   // A trigger's INSERT OR ROLLBACK has the same code, but ends the transaction.
   if (code == SQLITE_CONSTRAINT_UNIQUE && sqlite3_get_autocommit(db_.get()) == 0)
-    throw unique_refusal{mirror_failure(path_, code, sqlite3_errmsg(db_.get()))};
+    throw unique_refusal{sql_file_failure(kind_, path_, code, sqlite3_errmsg(db_.get()))};
   if ((code & 0xff) != SQLITE_BUSY)
-    throw mirror_failure(path_, code, sqlite3_errmsg(db_.get()));
+    throw sql_file_failure(kind_, path_, code, sqlite3_errmsg(db_.get()));
   pause_();
   return true;
 }
@@ -224,6 +288,25 @@ std::vector<std::string> mirror_connection::run(const char* sql,
   return row;
 }
 
+void mirror_connection::for_each_row(const char* sql, std::span<const sql_value> values,
+                                     const row_visitor& visit) {
+  auto* statement = prepared(sql);
+  const std::unique_ptr<sqlite3_stmt, int (*)(sqlite3_stmt*)> in_use{statement, sqlite3_reset};
+  int position = 0;
+  for (const auto& value : values)
+    (void)must_repeat(bind_sql_value(statement, ++position, value));
+  std::vector<sql_value> row(static_cast<std::size_t>(sqlite3_column_count(statement)));
+  for (auto code = sqlite3_step(statement); code != SQLITE_DONE; code = sqlite3_step(statement)) {
+    if (code != SQLITE_ROW)
+      throw sql_file_failure(kind_, path_, code, sqlite3_errmsg(db_.get()));
+    int column = 0;
+    for (auto& value : row)
+      value = value_of_column(statement, column++);
+    if (!visit(row))
+      return;
+  }
+}
+
 std::string mirror_connection::missing_file() const {
   int has_moved = 0;
   sqlite3_file_control(db_.get(), "main", SQLITE_FCNTL_HAS_MOVED, &has_moved);
@@ -237,7 +320,9 @@ std::string mirror_connection::missing_file() const {
 
 void mirror_connection::keep_readable() const {
   if (const auto missing = missing_file(); !missing.empty())
-    throw failure{missing + " was moved or removed: start the mirror again", exit_failure};
+    throw failure{missing + " was moved or removed: start the " + name_of_sql_file(kind_)
+                    + " again",
+                  exit_failure};
   struct stat wanted {};
   if (::fstat(lock_.fd(), &wanted) != 0)
     return;

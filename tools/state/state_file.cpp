@@ -78,6 +78,9 @@ void read_field(stored_state& state, const std::string& name, const json& field)
     state.spec = hex_field(name, field);
   } else if (name == "parts" || name == "hex_parts") {
     read_parts(state, name, field);
+  } else if (name == "erased") {
+    if (field != true)
+      refuse_line(R"("erased" must be true, or be left out)");
   } else if (name != "version" && name != "at") { // These two are for people.
     refuse_line("unknown field \"" + name + '"');
   }
@@ -102,6 +105,14 @@ void complete_state(stored_state& state) {
   for (const auto& page : pages_of(state))
     if (const auto command = actors::import_command(page); !command)
       refuse_line(command.why());
+}
+
+/// The type lets --restart hold a singleton that does not run.
+void check_erasure(const stored_state& state) {
+  if (state != stored_state{.kind = state.kind, .key = state.key, .type = state.type}
+      || state.type.empty() != (state.kind == state_kind::lock))
+    refuse_line(
+      R"(a state with "erased" has exactly its "kind", its "key", and a singleton's "type")");
 }
 
 /// Quotes the text around a syntax error, and names its line if the record begins in another.
@@ -147,9 +158,10 @@ void check_export_version(const json& first_line) {
 
 } // namespace
 
-std::string first_export_line() {
-  return json_line(
-    {{"begin", export_format}, {"format", export_version}, {"at", to_string(now())}});
+std::string first_export_line(std::optional<wall_time> moment) {
+  return json_line({{"begin", export_format},
+                    {"format", export_version},
+                    {"at", to_string(moment.value_or(now()))}});
 }
 
 std::string last_export_line(const digest_writer& digests) {
@@ -166,10 +178,13 @@ std::string export_line(const stored_state& state) {
     line += std::string{",\""} + name + "\":" + json_line(value);
   };
   add("key", json::parse(state.key));
-  if (state.kind == state_kind::singleton) {
+  if (state.kind == state_kind::singleton)
     add("type", state.type);
+  // A damaged state may have lost all its parts, but it has a version.
+  if (state.version == 0 && is_erasure(state))
+    return line + R"(,"erased":true})";
+  if (state.kind == state_kind::singleton)
     add("schema", state.schema);
-  }
   json parts;
   json hex_parts;
   for (const auto& [name, bytes] : state.parts) {
@@ -210,12 +225,16 @@ void read_export(std::istream& input, const std::string& name, state_spool& spoo
   stored_state state;
   std::size_t state_line = 0;
   bool state_is_wrong = false;
+  bool state_is_erased = false;
   const auto end_state = [&] {
     if (state_line == 0)
       return;
     state_is_wrong = true;
     digests.add(state);
-    complete_state(state);
+    if (state_is_erased)
+      check_erasure(state);
+    else
+      complete_state(state);
     if (const auto earlier = spool.add(state, state_line))
       refuse_line("the key " + state.key + " is also in line " + std::to_string(*earlier));
     state_is_wrong = false;
@@ -240,6 +259,7 @@ void read_export(std::istream& input, const std::string& name, state_spool& spoo
     } else {
       state = state_of_line(line);
       state_line = records.line();
+      state_is_erased = line.contains("erased");
     }
   };
   try {

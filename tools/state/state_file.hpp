@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <iosfwd>
+#include <optional>
 #include <string>
 
 #include <paxtor/reports.hpp>
@@ -17,7 +18,7 @@
 namespace paxtor::tools {
 
 /// The first line of an export. A file that has it must also have the last line.
-[[nodiscard]] std::string first_export_line();
+[[nodiscard]] std::string first_export_line(std::optional<wall_time> moment = std::nullopt);
 [[nodiscard]] std::string last_export_line(const digest_writer& digests);
 
 /// Its line, and those of its rows, without the last line break. REQUIRES: `state` has its parts.

@@ -208,6 +208,8 @@ std::vector<caf::expected<save_report>> save_batch(client& node,
       if (auto& parts = pages.back().parts; !parts.empty())
         parts.erase(parts.begin(), std::prev(parts.end()));
       options.page = pages.size();
+    } else if (is_erasure(step.state)) {
+      return admin{node.api()}.erase_state(self, step.state.kind, key::from(step.state), options);
     }
     for (auto& page = *options.page; page + 1 < pages.size(); ++page)
       options.if_version = ask_cluster<save_report>(node, patience, [&](auto* asker) {
@@ -342,6 +344,8 @@ import_plan plan_import(state_source& cluster_state, state_spool& spool,
     } else if (plan.was_saved && !is_hidden) {
       // It was imported, and may have changed or erased itself since.
       ++plan.skipped;
+    } else if (found.version == 0 && is_erasure(wanted.state)) {
+      ++plan.unchanged;
     } else if (found.version != 0 && !is_hidden) {
       add_existing(wanted, found);
     } else {

@@ -11,7 +11,9 @@
 #include "libpaxtor/storage/sqlite_cell_store.hpp"
 #include "libpaxtor/storage/sqlite_store.hpp"
 #include "tools/cli/exit_status.hpp"
+#include "tools/cli/owners.hpp"
 #include "tools/cli/query.hpp"
+#include "tools/state/archive_reader.hpp"
 #include "tools/state/backup_file.hpp"
 #include "tools/state/scratch_store.hpp"
 #include "tools/state/state_download.hpp"
@@ -65,6 +67,33 @@ registry::machine registry_of_directory(const std::string& path,
   return std::move(replayed.log).take_state();
 }
 
+void for_each_archived_page(archive_reader& archive, std::uint64_t moment, state_kind kind,
+                            const list_options& which, bool with_parts,
+                            const std::function<bool(const std::vector<stored_state>&)>& take) {
+  const registry::row_labels wanted{which.type, which.tag, which.warnings};
+  state_list page;
+  std::uint64_t bytes = 0;
+  const auto end_page = [&] {
+    if (which.values && !with_parts)
+      page = actors::with_plain_values(std::move(page));
+    bytes = 0;
+    return take(std::exchange(page, {}).states);
+  };
+  archive.for_each_key(kind, which.prefix, [&](const archived_version& newest) {
+    auto state = archive.state_at(newest, moment, with_parts || which.values);
+    if (!state
+        || !registry::row_labels{state->type, state->tag,
+                                 state->near_limit || !state->stuck.empty()}
+              .matches(wanted))
+      return true;
+    bytes += state->bytes;
+    page.states.push_back(std::move(*state));
+    return bytes < registry::max_cell_bytes || end_page();
+  });
+  if (!page.states.empty())
+    end_page();
+}
+
 } // namespace
 
 state_source::state_source(const settings& given, std::chrono::milliseconds patience)
@@ -89,7 +118,26 @@ state_source::state_source(const std::string& path, bool skip_damaged,
   stored_ = load_backup(path, progress, make_store).state;
 }
 
+state_source::state_source(const std::string& path, const std::string& at)
+    : archive_(std::make_shared<archive_reader>(path)) {
+  const auto moment = archive_->choose_moment("--at", at, now());
+  moment_ = moment.number;
+  time_of_moment_ = moment.last_seen;
+}
+
+std::optional<stored_state> state_source::erasure_of(state_kind kind, const key& name) {
+  const auto newest = archive_ ? archive_->find(kind, name.text()) : std::nullopt;
+  const auto last = newest ? archive_->last_state(*newest) : std::nullopt;
+  if (!last)
+    return std::nullopt;
+  return stored_state{.kind = kind, .key = last->key, .type = last->type};
+}
+
 std::optional<stored_state> state_source::get(state_kind kind, const key& name) {
+  if (archive_) {
+    const auto newest = archive_->find(kind, name.text());
+    return newest ? archive_->state_at(*newest, moment_, true) : std::nullopt;
+  }
   if (!node_)
     return stored_.ask(registry::query_state{kind, term::from_canonical(name.text())});
   return ask_cluster<std::optional<stored_state>>(*node_, patience_, [&](auto* self) {
@@ -140,6 +188,8 @@ failure state_source::damage(const std::string& finding) const {
 }
 
 cluster_counts state_source::counts() {
+  if (archive_)
+    return {};
   if (!node_)
     return stored_.ask(registry::query_counts{});
   return ask_cluster<cluster_counts>(*node_, patience_, [&](caf::event_based_actor* self) {
@@ -150,6 +200,8 @@ cluster_counts state_source::counts() {
 void state_source::for_each_page(
   state_kind kind, list_options which, bool with_parts,
   const std::function<bool(const std::vector<stored_state>&)>& take) {
+  if (archive_)
+    return for_each_archived_page(*archive_, moment_, kind, which, with_parts, take);
   which.limit = registry::max_listed;
   which.deadline = patience_;
   const auto ask = [&](caf::event_based_actor* self) {

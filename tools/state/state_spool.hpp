@@ -28,6 +28,11 @@ struct spooled_state {
   return state.alarm || state.tidy_at || state.wake_at;
 }
 
+/// Whether it stands for a line with "erased". No saved state is empty.
+[[nodiscard]] inline bool is_erasure(const stored_state& state) {
+  return state.parts.empty() && !has_wake_time(state);
+}
+
 /// Planned saves are made in this order. A state that grows finds the room that the others leave.
 enum class save_order : std::uint8_t { shrinks, grows, late_shrinks, late_grows };
 

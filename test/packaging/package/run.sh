@@ -74,6 +74,14 @@ export GUARDIAN=$root/usr/bin/paxtor-guardian
 # shellcheck disable=SC2016 # for that shell
 paxtor lock door --voters "a=$address" -- timeout 20 sh -c \
   'until readlink /proc/[0-9]*/exe | grep -qxF "$GUARDIAN"; do sleep 0.05; done' || fail "paxtor lock ended with $?"
+
+# The archive's unit, with its default for KEEP.
+archive_unit=$root/usr/lib/systemd/system/paxtor-archive.service
+keep=$(sed -n 's/^Environment=KEEP=//p' "$archive_unit")
+read -ra archive < <(sed -n "s/[$]{KEEP}/$keep/; s/^ExecStart=//p" "$archive_unit")
+archive=("${archive[@]/#%S/$work/state}")
+mkdir "$work/state/$(sed -n 's/^StateDirectory=//p' "$archive_unit")"
+"${archive[@]/#\/etc/$root/etc}" --voters "a=$address" --until-current || fail "the archive ended with $?"
 stop_node
 
 # completes WORD LINE..: bash offers WORD for the end of the line.

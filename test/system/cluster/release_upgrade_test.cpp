@@ -79,6 +79,19 @@ public:
     CHECK((nlohmann::json::parse(found) == nlohmann::json(saved_)));
   }
 
+  /// A leader of the release adds no moment, and does no harm to the next one.
+  void check_archive(bool leader_is_old) const {
+    const auto file = nodes_.files.file("archive");
+    const auto result =
+      nodes_.mark.run({"state", "archive", file, "--until-current", "--voters", nodes_.voters});
+    CHECK_MESSAGE(result.status == (leader_is_old ? 1 : 0), result.err);
+    if (leader_is_old)
+      CHECK(contains(result.err, "the leader is older"));
+    else
+      CHECK(run("get", {saved_.begin()->first, "--from", file})
+            == run("get", {saved_.begin()->first}));
+  }
+
 private:
   void save_every(int step) {
     const std::string value(2000, static_cast<char>('a' + round_));
@@ -363,6 +376,8 @@ void upgrade_with_state_on_disk(const std::string& version, std::uint64_t level)
   for (const auto* leader : {"b", "a"}) {
     REQUIRE(cluster.run("members", {"move-leader", leader}).status == 0);
     cluster.check_progress();
+    if (level >= paxtor::registry::feed_level)
+      states.check_archive(std::string_view{leader} == "b");
     states.change();
     hosts.check_moves();
   }

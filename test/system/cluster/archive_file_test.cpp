@@ -1,0 +1,305 @@
+// The archive's file and its times, with voters that are pure classes and a clock that tests set.
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "test/system/cluster/sql_reader.hpp"
+#include "test/system/cluster/support.hpp"
+#include "test/unit/row_feed_world.hpp"
+#include "tools/state/archive_reader.hpp"
+#include "tools/state/archive_writer.hpp"
+
+namespace archive_file_test {
+
+using namespace paxtor::test;
+using paxtor::state_kind;
+using paxtor::wall_time;
+using paxtor::registry::test::row_feed_world;
+using paxtor::registry::test::states_by_row;
+using paxtor::tools::archive_reader;
+using paxtor::tools::failure;
+
+namespace {
+
+/// In Europe, summer time ends an hour later.
+constexpr wall_time midnight{std::chrono::sys_days{std::chrono::year{2026} / 10 / 25}};
+
+states_by_row states_at(archive_reader& reader, std::uint64_t moment) {
+  states_by_row all;
+  for (const auto kind : {state_kind::singleton, state_kind::lock})
+    reader.for_each_key(kind, "", [&](const auto& newest) {
+      if (const auto state = reader.state_at(newest, moment, true))
+        all[newest.key] = *state;
+      return true;
+    });
+  return all;
+}
+
+struct archived_world {
+  explicit archived_world(std::uint64_t seed = 1, milliseconds kept = 24h) : keep(kept) {
+    cluster.emplace(seed);
+    restart();
+  }
+
+  /// Loses what was not committed.
+  void restart() {
+    writer.emplace(file, keep, [] { FAIL("the file is locked"); });
+  }
+
+  /// Returns whether the page was current.
+  bool read_page(std::uint64_t page_bytes = 0) {
+    const auto from =
+      writer->cursor().cluster == id ? writer->cursor() : paxtor::session::feed_cursor{};
+    const auto page = cluster->page_after(from.position, page_bytes);
+    const auto rows = paxtor::registry::unwrap_rows(page).value();
+    resets += page.reset && from.position.since.valid() ? 1 : 0;
+    writer->apply(rows, {id, page.next});
+    if (page.current) {
+      writer->add_moment(rows, time);
+      writer->prune();
+      truths[{id.value, cluster->real.at.value}] = cluster->truth();
+    }
+    return page.current;
+  }
+
+  void add_moment(milliseconds later = 1s) {
+    time += later;
+    while (!read_page()) {
+    }
+    writer->commit();
+  }
+
+  void save(const std::string& value, milliseconds later = 1s) {
+    cluster->save_parts("a", {{"value", value}});
+    add_moment(later);
+  }
+
+  /// Returns how many there are. It closes the writer, whose locks a reader would drop.
+  std::uint64_t check_moments() {
+    writer.reset();
+    archive_reader reader{file};
+    const auto& moments = reader.moments();
+    for (auto number = moments.first; number <= moments.last; ++number) {
+      CAPTURE(number);
+      const auto moment = moments.read(number);
+      REQUIRE((states_at(reader, number) == truths.at({moment.cluster, moment.log_index})));
+    }
+    return moments.last - moments.first + 1;
+  }
+
+  /// The number of the moment, or the error.
+  std::string find(const std::string& typed) {
+    writer.reset();
+    const auto found = archive_reader{file}.moments().find_typed(typed, time);
+    return found ? std::to_string(found->number) : found.why();
+  }
+
+  const scratch files;
+  const std::string file = files.file("past");
+  milliseconds keep;
+  std::optional<row_feed_world> cluster;
+  paxtor::cluster_id id{1};
+  std::optional<paxtor::tools::archive_writer> writer;
+  wall_time time = midnight;
+  unsigned resets = 0;
+  /// By cluster and log position.
+  std::map<std::pair<std::uint64_t, std::uint64_t>, states_by_row> truths;
+};
+
+} // namespace
+
+TEST_CASE("archive: each moment equals the state at its log position, whatever is killed") {
+  std::uint64_t moments = 0;
+  unsigned resets = 0;
+  for (std::uint64_t seed = 1; seed <= 12; ++seed) {
+    CAPTURE(seed);
+    archived_world w{seed, seed % 4 == 0 ? milliseconds{60s} : 24h};
+    paxtor::generator random{seed};
+    for (int step = 0; step < 400; ++step) {
+      // Another cluster uses the same log positions and spills for other states.
+      if (step == 250 && seed % 2 == 1) {
+        w.cluster.emplace(seed + 99);
+        w.id = w.id.next();
+      }
+      w.cluster->step();
+      w.time += 1s;
+      for (auto pages = step / 15 % 4 == 0 ? 0 : random.below(4); pages > 0; --pages)
+        w.read_page(random.between(1, 20'000));
+      if (random.chance(60))
+        w.writer->commit();
+      else if (random.chance(8))
+        w.restart();
+    }
+    w.add_moment();
+    moments += w.check_moments();
+    resets += w.resets;
+  }
+  CHECK(moments > 600);
+  CHECK(resets > 3);
+}
+
+TEST_CASE("archive: a key with thousands of versions has each of them, also after pruning") {
+  archived_world w{1, 4000s};
+  for (int version = 0; version < 4300; ++version)
+    w.save(std::to_string(version));
+  CHECK(w.check_moments() == 4006);
+}
+
+TEST_CASE("archive: it grows with the changes alone") {
+  archived_world w;
+  w.cluster->save_parts("a", {{"value", std::string(50'000, 'v')}, {"once:1", "old"}});
+  w.cluster->save_parts("b", {{"map:1", std::string(50'000, 'r')}, {"map:2", "old"}});
+  for (int idle = 0; idle < 10; ++idle)
+    w.add_moment();
+  w.writer->apply({}, {w.id, {}}); // The feed resets.
+  w.cluster->save_parts("a", {{"once:1", "new"}});
+  w.cluster->save_parts("b", {{"map:2", "new"}});
+  w.add_moment();
+  CHECK(w.check_moments() == 2);
+  CHECK(sql_reader{w.file}("SELECT count(*) FROM past_states; SELECT bytes FROM past_parts")
+        == "2\nold\nold");
+}
+
+TEST_CASE("archive: pruning removes erased data, but a jump of the clock prunes nothing") {
+  archived_world w{1, 100s};
+  w.cluster->save_parts("secret", {{"value", "secret" + std::string(5000, 'x')}});
+  w.save("secret");
+  w.cluster->save_parts("secret", {{"value", ""}});
+  w.save("public", 24h * 3650);
+  CHECK(w.check_moments() == 2);
+  CHECK(contains(w.files.read("past"), "secret"));
+  w.writer.emplace(w.file, std::nullopt, [] {}); // The file remembers the 100 s.
+  for (int second = 0; second < 100; ++second)
+    w.add_moment();
+  CHECK(w.check_moments() == 1);
+  CHECK_FALSE(contains(w.files.read("past"), "secret"));
+}
+
+TEST_CASE("archive: a typed time gives the moment before it, or names the nearest ones") {
+  archived_world w;
+  w.save("1", 10s);
+  w.save("2", 2s);
+  w.add_moment(3s);
+  w.save("3", 45s);
+  w.save("4", 4s);
+  w.save("5", -2s);
+  w.time = midnight + 1h + 1min + 13s;
+  for (const auto* typed :
+       {"2026-10-25T00:00:12.000Z", "2026-10-25 00:00:15 UTC", "[2026-10-25t00:00:13,5z]",
+        "2026-10-24 19:00:13 -0500", "02:00:13+02:00", "61min", "1h1m", "61 Minutes ago",
+        " 1 hour  1 min ago\r\n", "moment:2"})
+    CHECK_MESSAGE(w.find(typed) == "2", std::string{typed});
+  CHECK(w.find("00:00:11.999Z") == "1");
+  CHECK(w.find("oldest") == "1");
+  CHECK(w.find("latest") == "5");
+  CHECK(w.find("00:01:06Z") == "5");
+  const std::map<std::string, std::string> errors{
+    {"2h", "too old: the archive begins with moment:1 (2026-10-25T00:00:10.000Z)"},
+    {"now", "too new: the archive ends with"},
+    {"00:00:16Z",
+     "give moment:2 (2026-10-25T00:00:15.000Z) or moment:3 (2026-10-25T00:01:00.000Z)"},
+    {"00:01:02Z", "set back: give moment:3 (2026-10-25T00:01:00.000Z) or moment:5"},
+    {"3660", "is ambiguous"},
+    {"1h1", "is not a time"},
+    {"1 month ago", "is not a time"},
+    {"10/25/2026 00:00", "is not a time"},
+    {"12:00:13 AM", "is not a time"},
+    {"", "is not a time"},
+    {"moment:6", "The archive has moment:1"}};
+  for (const auto& error : errors)
+    CHECK_MESSAGE(contains(w.find(error.first), error.second), w.find(error.first));
+
+  const marked mark;
+  const auto in_europe = [&](const std::string& typed) {
+    return mark
+      .run({"state", "list", "--from", w.file, "--at", typed}, {"TZ=CET-1CEST,M3.5.0,M10.5.0/3"})
+      .err;
+  };
+  CHECK(contains(in_europe("2026-10-25 02:00:13"),
+                 "give moment:2 (2026-10-25T00:00:13.000Z) or 2026-10-25T01:00:13.000Z"));
+  CHECK(contains(in_europe("2026-03-29 02:30"), "summer time"));
+  CHECK(contains(in_europe("2026-10-25 01:30"), "2026-10-24T23:30:00.000Z is too old"));
+  CHECK(contains(in_europe("2026-10-25 03:00"), "2026-10-25T02:00:00.000Z is too new"));
+  CHECK(contains(in_europe("2026-03-29 01:30"), "2026-03-29T00:30:00.000Z is too old"));
+  CHECK(contains(in_europe("2026-03-29 03:30"), "2026-03-29T01:30:00.000Z is too old"));
+}
+
+TEST_CASE("archive: a damaged file is refused, and never misread") {
+  archived_world w;
+  std::vector<states_by_row> truths;
+  for (int moment = 1; moment <= 4; ++moment) {
+    for (int step = 0; step < 12; ++step)
+      w.cluster->step();
+    w.save(std::to_string(moment));
+    truths.push_back(w.cluster->truth());
+  }
+  REQUIRE(w.check_moments() == truths.size());
+  const auto sound = w.files.read("past");
+  // Each key by itself, because a list of all keys has a further check.
+  const auto is_refused = [&] {
+    bool refused = false;
+    std::optional<archive_reader> reader;
+    for (std::size_t moment = 1; moment <= truths.size(); ++moment) {
+      for (const auto& [name, state] : truths[moment - 1]) {
+        try {
+          if (!reader)
+            reader.emplace(w.file);
+          const auto found = reader->moments().find(midnight + 1s * static_cast<int>(moment));
+          const auto newest = reader->find(state.kind, state.key);
+          const auto read =
+            found && newest ? reader->state_at(*newest, found->number, true) : std::nullopt;
+          REQUIRE((read == state));
+        } catch (const failure&) {
+          refused = true;
+        }
+      }
+    }
+    return refused;
+  };
+  CHECK_FALSE(is_refused());
+  for (const auto* change :
+       {"DELETE FROM states WHERE key = 's\"a\"'", "DELETE FROM past_states", "DELETE FROM parts",
+        "DELETE FROM past_parts WHERE id = 1", "DELETE FROM moments WHERE number = 2",
+        "DELETE FROM archive", "UPDATE past_parts SET until = until - 1", "DROP TABLE parts",
+        "UPDATE moments SET first_seen_ms = 0", "PRAGMA user_version = 2"}) {
+    REQUIRE(sql_reader{w.files.write("past", sound)}(change).empty());
+    CHECK_MESSAGE(is_refused(), std::string{change});
+  }
+  paxtor::generator random{1};
+  unsigned refusals = 0;
+  for (int round = 0; round < 600; ++round) {
+    auto bytes = sound;
+    auto place = random.below(bytes.size());
+    while (bytes[place] == 'x' || bytes[place] == '\0')
+      place = random.below(bytes.size());
+    if (round % 20 == 0)
+      bytes.resize(place);
+    else if (round % 20 < 4)
+      bytes.replace(place / 4096 * 4096, 4096, sound, random.below(sound.size() / 4096) * 4096,
+                    4096);
+    else
+      bytes[place] = static_cast<char>(bytes[place] ^ (1 << random.below(8)));
+    (void)w.files.write("past", bytes);
+    CAPTURE(round);
+    refusals += is_refused() ? 1 : 0;
+  }
+  CHECK(refusals > 200);
+}
+
+TEST_CASE("archive: a leader that has lost a row makes no moment") {
+  archived_world w;
+  w.save("1");
+  w.cluster->save_parts("b", {{"value", "2"}});
+  const auto page = w.cluster->page_after(w.writer->cursor().position);
+  auto rows = paxtor::registry::unwrap_rows(page).value();
+  rows.rows.clear();
+  w.writer->apply(rows, {w.id, page.next});
+  CHECK_THROWS_AS(w.writer->add_moment(rows, w.time), failure);
+  w.restart();
+  w.add_moment();
+  CHECK(w.check_moments() == 2);
+}
+
+} // namespace archive_file_test

@@ -1,0 +1,260 @@
+/// `paxtor state archive`: reads the feed of rows, and writes it to an archive.
+
+#include <chrono>
+#include <future>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include <CLI/CLI.hpp>
+
+#include "actors/client/call.hpp"
+#include "actors/common/boot_clock.hpp"
+#include "tools/cli/exit_status.hpp"
+#include "tools/cli/literal_words.hpp"
+#include "tools/cli/owners.hpp"
+#include "tools/cli/stay.hpp"
+#include "tools/cli/text.hpp"
+#include "tools/commands/archive_commands.hpp"
+#include "tools/state/archive_writer.hpp"
+
+namespace paxtor::tools {
+
+namespace {
+
+struct archive_args {
+  settings given;
+  std::string file;
+  std::optional<std::string> keep;
+  bool until_current = false;
+  bool new_cluster = false;
+};
+
+/// Thrown to end the command by this signal, wherever it waits.
+struct archive_interrupted {
+  int signal_number = 0;
+};
+
+/// One follower of the feed of rows. It is an actor, so that the command can wait for signals too.
+class row_follower {
+public:
+  using answer = caf::expected<session::followed>;
+
+  row_follower(client& node, const session::feed_cursor& after) {
+    const auto call = detail::make_call(
+      session::follow_request{{.key = std::string{registry::all_rows_key}}, after}, {});
+    actor_ = node.system().spawn(
+      [api = node.api(), call, next = next_](caf::event_based_actor* self) -> caf::behavior {
+        return {[self, api, call, next](bool) {
+          const auto promise = std::make_shared<std::promise<answer>>(std::move(*next));
+          detail::call_sender::send(api, self, call)
+            .then([promise](const session::followed& news) { promise->set_value(news); },
+                  [promise](const caf::error& error) { promise->set_value(error); });
+        }};
+      });
+  }
+  ~row_follower() { caf::anon_send_exit(actor_, caf::exit_reason::kill); }
+  row_follower(const row_follower&) = delete;
+  row_follower& operator=(const row_follower&) = delete;
+
+  /// REQUIRES: the last call has its answer.
+  [[nodiscard]] std::future<answer> ask() {
+    *next_ = {};
+    auto future = next_->get_future();
+    caf::anon_send(actor_, true);
+    return future;
+  }
+
+private:
+  std::shared_ptr<std::promise<answer>> next_ = std::make_shared<std::promise<answer>>();
+  caf::actor actor_;
+};
+
+/// Decides when the archive commits, and tells people how it fares.
+class archive_run {
+public:
+  archive_run(const archive_args& args, std::optional<std::chrono::milliseconds> keep, client& node,
+              signals& stop)
+      : args_(args), node_(node), stop_(stop), file_(args.file, keep, [this] {
+          report("waiting for another program's transaction in " + args_.file);
+          pause(poll_interval);
+        }) {}
+
+  void run() {
+    // First, because a full disk may have ended the last run.
+    while (file_.prune()) {
+      commit();
+      pause({});
+    }
+    commit();
+    while (!args_.until_current || !has_moment_)
+      read_page();
+  }
+
+private:
+  static constexpr std::chrono::milliseconds poll_interval{100};
+  static constexpr std::chrono::seconds commit_interval{1};
+  static constexpr std::chrono::seconds lag_interval{10};
+
+  void pause(std::chrono::milliseconds time) {
+    if (const auto number = wait_for_end(stop_, time); number != 0)
+      throw archive_interrupted{number};
+  }
+
+  void report(const std::string& news) {
+    if (std::exchange(last_report_, news) != news)
+      mention(news);
+  }
+
+  void commit() {
+    file_.commit();
+    committed_at_ = actors::boot_now();
+  }
+
+  void read_page() {
+    if (!follower_)
+      follower_.emplace(node_, file_.cursor());
+    if (!asked_at_)
+      asked_at_ = actors::boot_now();
+    auto future = follower_->ask();
+    do
+      pause({});
+    while (future.wait_for(poll_interval) != std::future_status::ready);
+    const auto news = future.get();
+    if (!news)
+      return on_error(news.error());
+    const auto received = now();
+    // The leader may have made a slow page long before this time.
+    const bool is_fresh = actors::boot_now() - *asked_at_ <= max_moment_distance;
+    asked_at_.reset();
+    const auto rows = registry::unwrap_rows(*news->page);
+    if (!rows)
+      return on_old_leader();
+    check_cluster(news->cursor.cluster);
+    if (news->page->reset && file_.cursor().cluster.valid())
+      report("comparing all state with " + args_.file + "; its moments stay");
+    file_.apply(*rows, news->cursor);
+    rows_since_moment_ += rows->rows.size();
+    if (news->page->current && is_fresh)
+      on_current(*rows, received);
+    else
+      on_behind(*news->page);
+  }
+
+  void on_error(const caf::error& error) {
+    commit();
+    if (const auto code = code_of(error); code != errc::timed_out && code != errc::overloaded)
+      throw failure{error};
+    report(describe(error) + "; this command keeps trying");
+  }
+
+  /// Its empty page has moved the follower's cursor, so a new follower begins at the file's.
+  void on_old_leader() {
+    commit();
+    follower_.reset();
+    const std::string why = "the leader is older than 0.7.0, and cannot feed an archive: upgrade "
+                            "the voters";
+    if (args_.until_current)
+      throw failure{why, exit_failure};
+    report(why + "; this command keeps trying");
+    pause(std::chrono::seconds{1});
+  }
+
+  /// Else an empty new cluster would become the latest moment of a lost one.
+  void check_cluster(cluster_id joined) const {
+    const auto known = file_.cursor().cluster;
+    if (known.valid() && known != joined && !args_.new_cluster)
+      throw failure{args_.file + " archives the cluster " + std::to_string(known.value)
+                      + ", and this is the cluster " + std::to_string(joined.value)
+                      + ". Check --voters. If the cluster was restored or founded anew, run this "
+                        "once with --new-cluster, which keeps the old moments",
+                    exit_usage};
+  }
+
+  void on_current(const registry::row_page& rows, wall_time received) {
+    file_.add_moment(rows, received);
+    file_.prune();
+    commit();
+    has_moment_ = true;
+    rows_since_moment_ = 0;
+    report_lag_at_ = committed_at_ + lag_interval;
+    if (!args_.until_current)
+      report(args_.file + " is current, and follows the cluster until Ctrl-C");
+  }
+
+  void on_behind(const registry::feed_page& page) {
+    if (actors::boot_now() >= committed_at_ + commit_interval)
+      commit();
+    if (page.current || actors::boot_now() < report_lag_at_)
+      return;
+    report_lag_at_ = actors::boot_now() + lag_interval;
+    report(page.next.next_key
+             ? "copying: " + std::to_string(rows_since_moment_) + " rows so far"
+             : args_.file + " gets no new moment, because it is " + std::to_string(page.behind)
+                 + " log entries behind. If that number does not fall, give it a faster disk, or "
+                   "run it closer to the voters");
+  }
+
+  const archive_args& args_;
+  client& node_;
+  signals& stop_;
+  /// Opening `file_` already uses it.
+  std::string last_report_;
+  archive_writer file_;
+  std::optional<row_follower> follower_;
+  /// When it first asked for the page that it waits for.
+  std::optional<paxtor::time_point> asked_at_;
+  paxtor::time_point committed_at_;
+  paxtor::time_point report_lag_at_ = actors::boot_now() + lag_interval;
+  std::uint64_t rows_since_moment_ = 0;
+  bool has_moment_ = false;
+};
+
+std::chrono::milliseconds typed_keep(const std::string& text) {
+  const auto keep = parse_duration(text);
+  // "30" meant as days, or "3m" as months, would prune the past at once.
+  if (!keep || keep->count() == 0 || text.find_first_of("dhns") == std::string::npos)
+    throw failure{"--keep needs a time above 0 with a clear unit, such as 90min, 12h or 30d",
+                  exit_usage};
+  return *keep;
+}
+
+int run_state_archive(const archive_args& args) {
+  const auto keep = args.keep ? std::optional{typed_keep(*args.keep)} : std::nullopt;
+  return stay_until_signal(args.given, "archive", [&](client& node, signals& stop) {
+    try {
+      archive_run{args, keep, node, stop}.run();
+      return 0;
+    } catch (const archive_interrupted& interruption) {
+      return interruption.signal_number;
+    }
+  });
+}
+
+} // namespace
+
+void add_archive_command(CLI::App& state_group, command_line& line) {
+  const auto args = std::make_shared<archive_args>();
+  auto* sub =
+    state_group.add_subcommand("archive", "Keep the past of all saved state in a file, for undo");
+  sub->add_option("FILE", args->file, "a new file, or one that this command has made")->required();
+  add_optional_word(*sub, "--keep", args->keep,
+                    "prune older moments (default: as in the last run, at first 7d)")
+    ->type_name("TIME");
+  sub->add_flag("--until-current", args->until_current, "exit after one moment");
+  sub->add_flag("--new-cluster", args->new_cluster,
+                "go on with a restored or new cluster; keeps the old moments");
+  args->given.add_to(*sub, stay::command);
+  sub->remove_option(sub->get_option("--json"));
+  sub->footer(
+    R"(It records a consistent moment of all keys about once a second. 'state get', 'list' and
+'export' read one with --from FILE --at TIME, also while this runs. You can kill it at any
+time: the next run goes on where it was. Erased data stays in the file until it is pruned.
+
+Example:
+  paxtor state archive shop.archive --keep 30d)");
+  sub->callback([args, &line] { line.chosen = [args] { return run_state_archive(*args); }; });
+}
+
+} // namespace paxtor::tools
