@@ -70,12 +70,14 @@ struct past_change {
         after(archive.state_at(newer, range.until, true)),
         difference(difference_of(before ? &*before : nullptr, after ? &*after : nullptr)) {}
 
-  /// Idempotency keys expire by themselves, which would hide the damage among many other keys.
+  /// Idempotency keys and answers go by themselves, which would hide the damage among other keys.
   [[nodiscard]] bool matters() const {
     return before.has_value() != after.has_value()
            || !std::ranges::all_of(difference.items, [](const difference_item& item) {
                 return item.part == "tidy_at"
-                       || (!item.after && (item.part == "idempotency_key" || item.part == "spec"));
+                       || (!item.after
+                           && (item.part == "idempotency_key" || item.part == "answer"
+                               || item.part == "spec"));
               });
   }
 
