@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <filesystem>
 #include <iostream>
 #include <limits>
 #include <memory>
@@ -93,15 +94,15 @@ void import_counters(client& node, std::uint64_t first, std::uint64_t end,
   }
 }
 
-/// Each caller increments its own counter, from `first` on.
-closed_loop::step counter_increments(client& node, std::uint64_t first) {
+/// Each caller increments `each` counters of its own, from `first` on.
+closed_loop::step counter_increments(client& node, std::uint64_t first, std::uint64_t each) {
   std::vector<caf::actor> counters;
-  counters.reserve(loaded_counters);
-  for (std::uint64_t i = 0; i < loaded_counters; ++i)
+  counters.reserve(loaded_counters * each);
+  for (std::uint64_t i = 0; i < loaded_counters * each; ++i)
     counters.push_back(followed_counter(node, first + i));
-  return [counters](caf::event_based_actor* self, std::uint64_t caller, std::uint64_t,
-                    const closed_loop::on_answer& done) {
-    self->request(counters[caller], feed_patience, inc_atom::value)
+  return [counters, each](caf::event_based_actor* self, std::uint64_t caller, std::uint64_t number,
+                          const closed_loop::on_answer& done) {
+    self->request(counters[caller * each + number % each], feed_patience, inc_atom::value)
       .then([done](std::int64_t, const std::string&) { done({}); },
             [done](const caf::error& why) { done(why); });
   };
@@ -138,12 +139,12 @@ class save_rounds {
 public:
   /// Adds a round, after a warm-up of a fifth of its time.
   void measure(feed_cluster& where, std::uint64_t first_counter, milliseconds time,
-               const std::vector<pid_t>& readers = {}) {
+               const std::vector<pid_t>& readers = {}, std::uint64_t counters_per_caller = 1) {
     std::vector<pid_t> voters;
     for (const auto& member : where.nodes.members())
       voters.push_back(member->child().pid());
     const closed_loop load{*where.here, loaded_counters,
-                           counter_increments(*where.here, first_counter)};
+                           counter_increments(*where.here, first_counter, counters_per_caller)};
     std::this_thread::sleep_for(time / 5);
     const auto start = clock::now();
     const auto saves_before = load.answered();
@@ -224,6 +225,28 @@ void await_count(caf::scoped_actor& self, std::int64_t count) {
   while (receive_count(self, feed_patience) < count)
     if (clock::now() > deadline)
       throw std::runtime_error{"a follower has not got a save"};
+}
+
+struct first_copy {
+  double took_us = 0;
+  std::uint64_t peak_bytes = 0;
+  std::uint64_t file_bytes = 0;
+};
+
+/// `query` counts the keys in the file of `paxtor state COMMAND`.
+first_copy time_first_copy(const feed_cluster& where, const std::string& parent,
+                           const char* command, const char* query, std::uint64_t keys) {
+  first_copy copy;
+  const auto start = clock::now();
+  mirror_process reader{where.nodes, parent, mirror_process::lifetime::until_current, command};
+  // The last reading counts. One before the exec is of this process, and one after the end is 0.
+  while (reader.runs_after(milliseconds{5}))
+    if (const auto bytes = peak_resident_bytes(reader.pid()); bytes != 0)
+      copy.peak_bytes = bytes;
+  copy.took_us = micros(clock::now() - start);
+  reader.await_number(query, static_cast<std::int64_t>(keys));
+  copy.file_bytes = std::filesystem::file_size(reader.file());
+  return copy;
 }
 
 json line_of_followers(process& followers) {
@@ -319,21 +342,41 @@ json bench_first_copy(const follow_bench_options& how) {
   for (const auto keys : {how.keys / 10, how.keys}) {
     import_counters(*where.here, std::exchange(imported, keys), keys, how.say);
     how.say("copying " + std::to_string(keys) + " keys");
-    const auto start = clock::now();
-    mirror_process mirror{where.nodes, how.mirror_under, mirror_process::lifetime::until_current};
-    // The last reading counts. One before the exec is of this process, and one after the end is 0.
-    std::uint64_t peak_bytes = 0;
-    while (mirror.runs_after(milliseconds{5}))
-      if (const auto bytes = peak_resident_bytes(mirror.pid()); bytes != 0)
-        peak_bytes = bytes;
-    const auto took_us = micros(clock::now() - start);
-    mirror.await_number(count_of_singletons, static_cast<std::int64_t>(keys));
+    const auto mirror =
+      time_first_copy(where, how.mirror_under, "mirror", count_of_singletons, keys);
+    const auto archive =
+      time_first_copy(where, how.mirror_under, "archive", "SELECT states FROM archive", keys);
     rows.push_back({{"keys", keys},
-                    {"seconds", took_us / 1e6},
-                    {"each_us", took_us / static_cast<double>(keys)},
-                    {"mirror_peak_bytes", peak_bytes}});
+                    {"seconds", mirror.took_us / 1e6},
+                    {"each_us", mirror.took_us / static_cast<double>(keys)},
+                    {"mirror_peak_bytes", mirror.peak_bytes},
+                    {"archive_us", archive.took_us},
+                    {"archive_peak_bytes", archive.peak_bytes},
+                    {"archive_file_bytes", archive.file_bytes}});
   }
   return rows;
+}
+
+json bench_archived_saves(const follow_bench_options& how) {
+  feed_cluster where{how};
+  // An archive writes each key once a second at most, so a few busy keys would cost it nothing.
+  const auto each = std::clamp<std::uint64_t>(how.keys / loaded_counters, 1, 64);
+  const auto without_archive = [&](save_rounds& side) {
+    side.measure(where, 0, how.time(), {}, each);
+  };
+  const auto with_archive = [&](save_rounds& side) {
+    mirror_process archive{where.nodes, how.mirror_under, mirror_process::lifetime::until_destroyed,
+                           "archive"};
+    archive.await_number("SELECT last_moment FROM archive", 1);
+    side.measure(where, 0, how.time(), {archive.pid()}, each);
+    // It has kept up: a moment in every other second at least.
+    archive.await_number("SELECT last_moment FROM archive",
+                         std::max<std::int64_t>(2, how.time() / std::chrono::seconds{2} + 1));
+  };
+  // Starts the singletons.
+  save_rounds warm_up;
+  without_archive(warm_up);
+  return saves_in_turn(how, without_archive, with_archive);
 }
 
 json bench_stalled_reader(const follow_bench_options& how) {

@@ -19,6 +19,8 @@ struct follow_bench_options {
   int rounds = 3;
   std::uint64_t followers = 1000;
   std::uint64_t keys = 1'000'000;
+  /// Of an archive: seven days.
+  std::uint64_t moments = 604'800;
   /// Where voters have their data directories; empty: memory stores.
   std::string store_under;
   /// Where the mirror's file is made.
@@ -39,8 +41,15 @@ struct follow_bench_options {
 /// Saves without readers and with a mirror and followers of single keys, in turn.
 [[nodiscard]] nlohmann::json bench_followed_saves(const follow_bench_options& how);
 
-/// The mirror's first copy of a tenth of the keys, and of all.
+/// The first copy of a tenth of the keys, and of all, by a mirror and by an archive.
 [[nodiscard]] nlohmann::json bench_first_copy(const follow_bench_options& how);
+
+/// Saves of many keys without an archive and with one, in turn.
+[[nodiscard]] nlohmann::json bench_archived_saves(const follow_bench_options& how);
+
+/// The export of one key from an archive with a tenth of the moments, and with all. It has no
+/// voters.
+[[nodiscard]] nlohmann::json bench_archived_past(const follow_bench_options& how);
 
 /// Saves in a cluster without readers and in one whose reader has stopped reading, in turn.
 [[nodiscard]] nlohmann::json bench_stalled_reader(const follow_bench_options& how);

@@ -1,4 +1,4 @@
-/// `paxtor bench follow`: the feed of changes and the mirror.
+/// `paxtor bench follow`: the feed of changes, the mirror and the archive.
 
 #include <algorithm>
 #include <array>
@@ -70,10 +70,20 @@ table stalled_table(const json& sides) {
 }
 
 table copy_table(const json& rows) {
-  table out{{">KEYS", ">TOOK", ">EACH", ">MIRROR'S PEAK"}};
+  table out{
+    {">KEYS", ">TOOK", ">EACH", ">MIRROR'S PEAK", ">ARCHIVE TOOK", ">ITS PEAK", ">ITS FILE"}};
   for (const auto& row : rows)
     out.add({row["keys"].dump(), show_micros(row["seconds"].get<double>() * 1e6),
-             show_micros(row["each_us"]), show_size(row["mirror_peak_bytes"])});
+             show_micros(row["each_us"]), show_size(row["mirror_peak_bytes"]),
+             show_micros(row["archive_us"]), show_size(row["archive_peak_bytes"]),
+             show_size(row["archive_file_bytes"])});
+  return out;
+}
+
+table archived_past_table(const json& rows) {
+  table out{{">MOMENTS", ">FILE", ">SLOWEST EXPORT"}};
+  for (const auto& row : rows)
+    out.add({row["moments"].dump(), show_size(row["file_bytes"]), show_micros(row["slowest_us"])});
   return out;
 }
 
@@ -84,7 +94,7 @@ struct follow_part {
   table (*tabulate)(const json&);
 };
 
-constexpr std::array<follow_part, 5> follow_parts{{
+constexpr std::array<follow_part, 7> follow_parts{{
   {"latency", "from a save's reply until a follower of that key has it", bench_follow_latency,
    latency_table},
   {"lag", "from a save's reply until the mirror shows it, under the bank's full load",
@@ -93,7 +103,10 @@ constexpr std::array<follow_part, 5> follow_parts{{
    rate_table},
   {"stalled", "saves without and with a reader that has stopped reading", bench_stalled_reader,
    stalled_table},
-  {"copy", "the mirror's first copy", bench_first_copy, copy_table},
+  {"copy", "the first copy of a mirror, and of an archive", bench_first_copy, copy_table},
+  {"archive", "saves of many keys without and with an archive", bench_archived_saves, rate_table},
+  {"past", "one key's export from an archive in which it changes each second", bench_archived_past,
+   archived_past_table},
 }};
 
 struct follow_args {
@@ -162,7 +175,8 @@ void add_key_followers(CLI::App& bench, command_line& line) {
 
 void add_bench_follow(CLI::App& bench, command_line& line) {
   auto args = std::make_shared<follow_args>();
-  auto* sub = bench.add_subcommand("follow", "Measure the feed of changes and the SQLite mirror");
+  auto* sub =
+    bench.add_subcommand("follow", "Measure the feed of changes, the mirror and the archive");
   std::vector<std::string> names;
   std::string footer = "Parts:\n";
   for (const auto& part : follow_parts) {
@@ -185,15 +199,18 @@ void add_bench_follow(CLI::App& bench, command_line& line) {
   sub->add_option("--keys", args->how.keys, "copy: the larger number of keys")
     ->check(CLI::Range(10, 100'000'000))
     ->capture_default_str();
+  sub->add_option("--moments", args->how.moments, "past: the larger number of moments")
+    ->check(CLI::Range(10, 100'000'000))
+    ->capture_default_str();
   args->store.add_to(*sub);
   sub->add_flag("--json", args->as_json, "print JSON");
   sub->footer(footer + R"(
-The mirror's file is made in --dir, with either store. All parts take about 5 minutes, and
-importing the keys for copy is half of that.
+The mirror's file is made in --dir, with either store. All parts take about 7 minutes, and
+importing the keys for copy is a third of that.
 
 Examples:
   paxtor bench follow --store sqlite
-  paxtor bench follow --seconds 1 --rounds 1 --keys 10000)");
+  paxtor bench follow --seconds 1 --rounds 1 --keys 10000 --moments 10000)");
   sub->callback([args, &line] { line.chosen = [args] { return run_follow(*args); }; });
   add_key_followers(bench, line);
 }

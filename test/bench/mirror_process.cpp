@@ -14,11 +14,11 @@ namespace paxtor::tools {
 namespace {
 
 std::vector<std::string> mirror_words(const test_cluster& nodes, const std::string& file,
-                                      mirror_process::lifetime runs) {
+                                      mirror_process::lifetime runs, const char* command) {
   const auto program = actors::find_program("paxtor");
   if (program.empty())
     throw std::runtime_error{"the program paxtor is neither next to paxtor-bench nor on PATH"};
-  std::vector<std::string> words{program, "state", "mirror", file, "--voters", nodes.voters()};
+  std::vector<std::string> words{program, "state", command, file, "--voters", nodes.voters()};
   if (runs == mirror_process::lifetime::until_current)
     words.emplace_back("--until-current");
   return words;
@@ -36,9 +36,10 @@ std::int64_t number_in(sqlite3* db, const std::string& query) {
 
 } // namespace
 
-mirror_process::mirror_process(const test_cluster& nodes, const std::string& parent, lifetime runs)
+mirror_process::mirror_process(const test_cluster& nodes, const std::string& parent, lifetime runs,
+                               const char* command)
     : folder_(parent, "paxtor-bench"),
-      child_(mirror_words(nodes, file(), runs)),
+      child_(mirror_words(nodes, file(), runs, command)),
       db_(nullptr, sqlite3_close) {}
 
 mirror_process::~mirror_process() {

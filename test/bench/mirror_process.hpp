@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// `paxtor state mirror` as a child process, and queries of its file.
+/// `paxtor state mirror` or `archive` as a child process, and queries of its file.
 
 #include <cstdint>
 #include <memory>
@@ -19,7 +19,8 @@ public:
   enum class lifetime : std::uint8_t { until_current, until_destroyed };
 
   /// The file is new, and lies in a temporary directory below `parent`.
-  mirror_process(const test_cluster& nodes, const std::string& parent, lifetime runs);
+  mirror_process(const test_cluster& nodes, const std::string& parent, lifetime runs,
+                 const char* command = "mirror");
   ~mirror_process();
   mirror_process(const mirror_process&) = delete;
   mirror_process& operator=(const mirror_process&) = delete;
@@ -34,9 +35,9 @@ public:
   /// Waits until `query` gives a number of at least `least`, for a minute at most.
   void await_number(const std::string& query, std::int64_t least);
 
-private:
   [[nodiscard]] std::string file() const { return folder_.path() + "/mirror.db"; }
 
+private:
   temporary_dir folder_;
   process child_;
   std::unique_ptr<sqlite3, int (*)(sqlite3*)> db_;

@@ -117,15 +117,16 @@ TEST_CASE("bench: each part of scale comes to its end, and says what one item co
 TEST_CASE("bench: each part of follow gives its figures, and leaves no file") {
   const marked mark;
   const scratch files;
-  const auto result = mark.run({"bench", "follow", "--seconds", "0.3", "--rounds", "1", "--keys",
-                                "200", "--followers", "10", "--dir", files.file(""), "--json"},
-                               {}, 5 * in_time);
+  const auto result =
+    mark.run({"bench", "follow", "--moments", "200", "--seconds", "0.3", "--rounds", "1", "--keys",
+              "200", "--followers", "10", "--dir", files.file(""), "--json"},
+             {}, 5 * in_time);
   REQUIRE_MESSAGE(result.status == 0, result.err);
   auto json = result.json();
   CHECK(json["latency"]["count"] > 0);
   CHECK(json["lag"]["first_half"]["p50_us"] > 0);
   CHECK(json["lag"]["second_half"]["p50_us"] > 0);
-  for (const char* part : {"rate", "stalled"}) {
+  for (const char* part : {"rate", "stalled", "archive"}) {
     CHECK(json[part]["ratio"] > 0);
     CHECK(json[part]["with"]["voter_us_per_save"] > 0);
     CHECK(json[part]["with"]["voter_bytes"] > 0);
@@ -135,6 +136,8 @@ TEST_CASE("bench: each part of follow gives its figures, and leaves no file") {
   REQUIRE(json["copy"].size() == 2);
   CHECK(json["copy"][0]["keys"] == 20);
   CHECK(json["copy"][1]["keys"] == 200);
+  CHECK(json["copy"][1]["archive_file_bytes"] > json["copy"][0]["archive_file_bytes"]);
+  CHECK(json["past"][1]["slowest_us"] > 0);
   CHECK(empty(files));
 }
 
@@ -154,9 +157,9 @@ TEST_CASE("bench: shell times whole commands in turn, and stops at one that fail
 
 TEST_CASE("bench: handles compares name with spawn, and loses no message") {
   const marked mark;
-  const auto result = mark.run(
-    {"bench", "handles", "--rounds", "1", "--seconds", "0.05", "--idle", "50", "--json"},
-    {}, in_time);
+  const auto result =
+    mark.run({"bench", "handles", "--rounds", "1", "--seconds", "0.05", "--idle", "50", "--json"},
+             {}, in_time);
   REQUIRE_MESSAGE(result.status == 0, result.err);
   CHECK(result.json()["rows"].size() == 8);
   CHECK(result.json()["idle_bytes"].contains("name"));
