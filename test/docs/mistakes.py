@@ -20,9 +20,12 @@ def main(compiler: str, *folders: str) -> int:
     output = subprocess.run([*command, "-x", "c++", SOURCE], capture_output=True, text=True, check=False,
                             env={**os.environ, "LC_ALL": "C"}).stderr
     errors = [line for line in output.splitlines() if " error: " in line]
+    macros = subprocess.run([*command, "-E", "-dM", "-x", "c++", "-"], input="#include <caf/config.hpp>",
+                            capture_output=True, text=True, check=True).stdout
+    expectation = r'// (?:CAF 1\.x: )?"(.+)"$' if "#define CAF_VERSION_MAJOR " in macros else r'// "(.+)"$'
     faults = []
     for number, line in enumerate(SOURCE.read_text().splitlines(), 1):
-        if words := re.search(r'// "(.+)"$', line):
+        if words := re.search(expectation, line):
             error = next((error for error in errors if words[1] in error), None)
             if error is None or f"{SOURCE.name}:{number}:" not in output:
                 faults.append(f"no error names line {number} and says '{words[1]}'")

@@ -25,6 +25,7 @@
 #include <paxtor/config.hpp>
 #include <paxtor/detail/legacy.hpp>
 #include <paxtor/detail/request_checks.hpp>
+#include <paxtor/detail/request_timeout.hpp>
 #include <paxtor/detail/requests.hpp>
 #include <paxtor/error.hpp>
 #include <paxtor/grant.hpp>
@@ -137,9 +138,10 @@ public:
   /// be sent again), outcome_unknown (the singleton, its node or the link to it ended before the
   /// answer came), or why no singleton can be started. One that timed out may still be carried out.
   /// Sent to another node of the cluster, it is the handle that `name` would return there.
-  /// Before `join`, it logs an error and returns a null handle.
-  [[nodiscard]] caf::actor name(const key& k, const std::string& type, caf::message args = {},
-                                const name_options& options = {}) const {
+  /// Before `join`, it logs an error and returns a null handle. With `always_on`, the call itself
+  /// starts the singleton, and the handle may be dropped.
+  caf::actor name(const key& k, const std::string& type, caf::message args = {},
+                  const name_options& options = {}) const {
     return caf::actor_cast<caf::actor>(named(k, type, std::move(args), options, nullptr));
   }
 
@@ -147,8 +149,8 @@ public:
   /// else happens, if the actor that runs does not have that message in its interface. The
   /// cluster prefers a host that has the whole interface.
   template <class Handle>
-  [[nodiscard]] Handle name(const key& k, const std::string& type, caf::message args = {},
-                            const name_options& options = {}) const {
+  Handle name(const key& k, const std::string& type, caf::message args = {},
+              const name_options& options = {}) const {
     static_assert(std::is_same_v<Handle, caf::actor> || caf::is_typed_actor<Handle>::value,
                   "name<H>: H is caf::actor or a caf::typed_actor");
     return caf::actor_cast<Handle>(
@@ -163,16 +165,15 @@ public:
   /// ERRORS: those of `name` and of the handler. After outcome_unknown or CAF's request_timeout,
   /// the request may have been carried out, or may still be, but at most once.
   template <class Self, class Handle, class... Args>
-  auto request_once(Self&& self, const Handle& singleton, std::chrono::milliseconds timeout,
+  auto request_once(Self&& self, const Handle& singleton, detail::request_timeout timeout,
                     Args&&... args) const {
     auto* asker = detail::self_pointer(self);
-    timeout = within_limits(timeout);
-    auto [relay, key] =
-      relay_to(asker->home_system(), caf::actor_cast<caf::strong_actor_ptr>(singleton), timeout);
+    auto [relay, key] = relay_to(
+      asker->home_system(), caf::actor_cast<caf::strong_actor_ptr>(singleton), timeout.value());
     using target = typename detail::handle_for<Handle, once, Args...>::type;
     if constexpr (decltype(detail::check_request<target, once, Args...>())::value)
-      return detail::request_within(asker, caf::actor_cast<target>(std::move(relay)), timeout,
-                                    std::move(key), std::forward<Args>(args)...);
+      return detail::request_within(asker, caf::actor_cast<target>(std::move(relay)),
+                                    timeout.value(), std::move(key), std::forward<Args>(args)...);
     else
       return detail::no_response{};
   }
@@ -180,17 +181,16 @@ public:
   /// As request_once, but it draws no key, and works for any singleton. The handler may run several
   /// times, so use it for reads, and for requests that begin with a `paxtor::once` of your own.
   template <class Self, class Handle, class... Args>
-  auto request_retrying(Self&& self, const Handle& singleton, std::chrono::milliseconds timeout,
+  auto request_retrying(Self&& self, const Handle& singleton, detail::request_timeout timeout,
                         Args&&... args) const {
     auto* asker = detail::self_pointer(self);
-    timeout = within_limits(timeout);
     auto relay = relay_to(asker->home_system(), caf::actor_cast<caf::strong_actor_ptr>(singleton),
-                          timeout, asker->id())
+                          timeout.value(), asker->id())
                    .first;
     using target = typename detail::handle_for<Handle, Args...>::type;
     if constexpr (decltype(detail::check_request<target, Args...>())::value)
-      return detail::request_within(asker, caf::actor_cast<target>(std::move(relay)), timeout,
-                                    std::forward<Args>(args)...);
+      return detail::request_within(asker, caf::actor_cast<target>(std::move(relay)),
+                                    timeout.value(), std::forward<Args>(args)...);
     else
       return detail::no_response{};
   }
@@ -210,12 +210,12 @@ public:
   /// The actor sees nothing of it. Keep `singleton`, or the connection to the host may be closed.
   /// ERRORS: those of `name`; CAF's request_timeout; invalid: it is another kind of handle.
   template <class Self, class Handle>
-  auto whereis(Self&& self, const Handle& singleton, std::chrono::milliseconds timeout) const
+  auto whereis(Self&& self, const Handle& singleton, detail::request_timeout timeout) const
     requires(std::is_same_v<Handle, caf::actor> || caf::is_typed_actor<Handle>::value) {
     auto* asker = detail::self_pointer(self);
     return detail::request_within(
       asker, only_named(asker->home_system(), caf::actor_cast<caf::actor>(singleton)),
-      within_limits(timeout), detail::whereis_atom::value);
+      timeout.value(), detail::whereis_atom::value);
   }
 
   /// Put-once: answers a `document` with the value that was chosen first, this one or an earlier
@@ -384,10 +384,6 @@ private:
   [[nodiscard]] caf::actor_system* system() const;
   /// Answers not_joined to `asking` if there is no node, or none any more.
   [[nodiscard]] caf::actor agent(caf::actor_system& asking) const;
-  [[nodiscard]] static std::chrono::milliseconds within_limits(std::chrono::milliseconds timeout) {
-    return std::clamp<std::chrono::milliseconds>(timeout, std::chrono::milliseconds{1},
-                                                 std::chrono::years{1});
-  }
   /// `handle` if it is from `name`, and otherwise an actor that answers `invalid`.
   [[nodiscard]] static caf::actor only_named(caf::actor_system& asking, caf::actor handle);
   /// An actor that takes one request with this key, and passes it on to `singleton`. If

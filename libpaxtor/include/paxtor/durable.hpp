@@ -495,4 +495,24 @@ void add_durable_type(caf::actor_system_config& cfg, const std::string& name, Fu
   });
 }
 
+#ifdef CAF_VERSION_MAJOR
+/// `caf::actor_from_state` does not name the saved struct. These two only say what to write.
+template <class Class>
+void add_durable_type(caf::actor_system_config& /*cfg*/, const std::string& /*name*/,
+                      caf::actor_from_state_t<Class> /*tag*/,
+                      const durable_options& /*options*/ = {}) {
+  static_assert(
+    std::is_void_v<Class>,
+    "write paxtor::durable_class<Class, SavedStruct, Args...>{} in place of "
+    "caf::actor_from_state, and let the constructor take a paxtor::durable<SavedStruct>*");
+}
+
+template <class Class, class... Args>
+void add_durable_type(caf::actor_system_config& cfg, const std::string& name,
+                      caf::actor_from_state_t<Class> tag, caf::type_list<Args...> /*arguments*/,
+                      const durable_options& options = {}) {
+  paxtor::add_durable_type(cfg, name, tag, options);
+}
+#endif
+
 } // namespace paxtor

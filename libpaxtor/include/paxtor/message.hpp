@@ -20,8 +20,9 @@
 ///
 /// Write it outside of all namespaces, with the qualified name, and before the first use. That name
 /// identifies the type on other nodes. The struct must have a default constructor, and may have up
-/// to 63 fields. Each is a type that nlohmann::json converts, a paxtor::wall_time, or a
-/// std::optional of one. A time is its milliseconds since 1970.
+/// to 63 fields. Each is a type that nlohmann::json converts, a duration, a time of the system
+/// clock, or a std::optional of one. Durations and times are counts in their own unit: milliseconds
+/// since 1970 for a paxtor::wall_time, and nanoseconds for a caf::timestamp or a caf::timespan.
 ///
 /// A field that is not listed is neither sent nor saved, and `join` warns of that.
 #define PAXTOR_MESSAGE(type, ...) PAXTOR_NAMED_FIELDS(type, #type, true __VA_OPT__(, ) __VA_ARGS__)

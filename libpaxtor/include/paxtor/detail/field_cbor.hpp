@@ -301,8 +301,8 @@ void put_as_cbor(cbor_writer& out, const void* field) {
   if constexpr (is_optional_field<T>) {
     value ? put_as_cbor<typename T::value_type>(out, &*value) : out.put_null();
   } else if constexpr (is_plain_time<T>) {
-    const auto since_1970 = value.time_since_epoch().count();
-    put_as_cbor<typename T::rep>(out, &since_1970);
+    const auto ticks = detail::ticks_of(value);
+    put_as_cbor<typename T::rep>(out, &ticks);
   } else if constexpr (!is_direct<T>()) {
     out.put_tree(field, write_as_json<T>);
   } else if constexpr (named_message<T>) {
@@ -337,9 +337,9 @@ void take_from_cbor(cbor_reader& in, void* field) {
     if (!in.take_null())
       take_from_cbor<typename T::value_type>(in, &value.emplace());
   } else if constexpr (is_plain_time<T>) {
-    typename T::rep since_1970 = 0;
-    take_from_cbor<typename T::rep>(in, &since_1970);
-    value = T{typename T::duration{since_1970}};
+    typename T::rep ticks = 0;
+    take_from_cbor<typename T::rep>(in, &ticks);
+    value = time_of_ticks<T>(ticks);
   } else if constexpr (!is_direct<T>()) {
     in.take_tree(field, read_from_json<T>, write_as_json<T>);
   } else if constexpr (named_message<T>) {

@@ -50,11 +50,24 @@ inline constexpr bool is_optional_field = false;
 template <class T>
 inline constexpr bool is_optional_field<std::optional<T>> = true;
 
-/// A paxtor::wall_time is its milliseconds since 1970. That is no `adl_serializer`, because a
-/// program may have its own, which then still decides.
+/// A duration is its count, and a time is its count since 1970, each in the unit of its type. That
+/// is no `adl_serializer`, because a program may have its own, which then still decides.
 template <class T>
-inline constexpr bool is_time_field =
-  std::is_same_v<T, std::chrono::sys_time<std::chrono::milliseconds>>;
+inline constexpr bool is_time_field = false;
+template <class Rep, class Period>
+inline constexpr bool is_time_field<std::chrono::duration<Rep, Period>> = true;
+template <class Duration>
+inline constexpr bool is_time_field<std::chrono::sys_time<Duration>> = true;
+
+template <class Time>
+typename Time::rep ticks_of(Time time) {
+  return (time - Time{}).count();
+}
+
+template <class Time>
+Time time_of_ticks(typename Time::rep ticks) {
+  return Time{std::chrono::duration<typename Time::rep, typename Time::period>{ticks}};
+}
 
 template <class T>
 void write_as_json(nlohmann::json& json, const void* field) {
@@ -65,7 +78,7 @@ void write_as_json(nlohmann::json& json, const void* field) {
   } else if constexpr (json_convertible<T>) {
     json = value;
   } else if constexpr (is_time_field<T>) {
-    json = value.time_since_epoch().count();
+    json = detail::ticks_of(value);
   } else {
     static_assert(
       json_convertible<T>,
@@ -129,9 +142,9 @@ void read_from_json(const nlohmann::json& json, void* field) {
     value = json.get<T>();
     require_exact<T>(json);
   } else if constexpr (is_time_field<T>) {
-    typename T::rep since_1970 = 0;
-    read_from_json<typename T::rep>(json, &since_1970);
-    value = T{typename T::duration{since_1970}};
+    typename T::rep ticks = 0;
+    read_from_json<typename T::rep>(json, &ticks);
+    value = time_of_ticks<T>(ticks);
   }
 }
 
