@@ -1,5 +1,7 @@
 # Builds the programs that the guides quote, and runs them and the examples.
-set(programs shop tour deploy_test moves_test service_test)
+set(programs shop tour deploy_test guides_test moves_test service_test)
+# It drops the handle of an always-on singleton, as the guide does.
+set_source_files_properties(guides_test.cpp PROPERTIES COMPILE_OPTIONS -Werror=unused-result)
 if(CAF_VERSION VERSION_GREATER_EQUAL 1)
   list(APPEND programs typed_singleton_caf1)
   # It uses nothing that CAF 1.x deprecates, so it shows that Paxtor's headers cause no such warning.
@@ -13,11 +15,15 @@ foreach(name IN LISTS programs)
 endforeach()
 
 # The other examples need a cluster: the commands of the manual's pages run them.
-foreach(name IN LISTS programs ITEMS quickstart carts supervisor pool election account_test transfer ticket_shop_test)
+foreach(name IN LISTS programs ITEMS quickstart carts supervisor pool election invoice_test account_test
+                                     transfer ticket_shop_test)
   add_test(NAME "examples: ${name}" COMMAND example-${name})
 endforeach()
 add_test(NAME "examples: shop --help" COMMAND example-shop --help)
 add_test(NAME "examples: tickets" COMMAND example-tickets --paxtor.alone)
+add_test(NAME "examples: invoice"
+         COMMAND bash -c [[grep -q 'reminding ann@example.org' <(exec "$0" --paxtor.alone) && kill $!]]
+                 $<TARGET_FILE:example-invoice>)
 if(TARGET example-service_caf1)
   add_test(NAME "examples: service_caf1"
            COMMAND bash -c [[grep -q 'reading 2 with fencing token [1-9]' <(exec "$0" --paxtor.alone) && kill $!]]
