@@ -16,6 +16,6 @@ int main() {}
 ]] PAXTOR_HAS_GLIBC_2_34)
 if(NOT PAXTOR_HAS_GLIBC_2_34)
   unset(PAXTOR_HAS_GLIBC_2_34 CACHE)
-  message(FATAL_ERROR "Paxtor needs glibc 2.34, but this C library is older, or another one. Build on Debian 12, "
-                      "Ubuntu 22.04, RHEL 9 or later, or in such a container.")
+  message(FATAL_ERROR "Paxtor needs glibc 2.34, but this C library is older, or another one. Build on Debian 12 "
+                      "or later, or in such a container.")
 endif()

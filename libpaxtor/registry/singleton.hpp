@@ -48,7 +48,7 @@ enum class unhosted_reason : std::uint8_t {
   held,        ///< C20: an operator changes its state. Its watchers wait.
 };
 
-/// The states of a singleton. They are those of the diagram in docs/guide/singletons.md:
+/// The states of a singleton. They are those of the diagram in docs/internals/registry.md:
 ///
 /// | diagram     | here                                                                        |
 /// | Absent      | no record, or `unhosted` as `dormant`                                       |

@@ -1,6 +1,7 @@
 // Runs each CAF idiom against a spawned actor, a local singleton and a remote one, in each style of
 // actor. Each belongs to a row of the manual's table, which may say "unchanged" only if it works.
 
+#include <atomic>
 #include <fstream>
 #include <future>
 #include <map>
@@ -287,11 +288,12 @@ constexpr table_row replies{"`delegate`, response promises, errors as replies, `
 constexpr table_row streams{"A stream into the actor", true};
 constexpr table_row exits{"`send_exit`; the actor monitors another, or ends with a linked one",
                           true};
-constexpr table_row handles{"The handle in a message, or as an argument", true};
+constexpr table_row handles{"An untyped handle in a message, or as an argument", true};
 constexpr table_row senders{
   "`current_sender()` of a request, or of a reply to an event-based actor", true};
 constexpr table_row starts{"`spawn` starts the actor at once", false};
 constexpr table_row serves{"`main` returns, and the actor runs on", false};
+constexpr table_row runs_once{"The actor runs once, and the program ends with it", false};
 constexpr table_row children{"The actor spawns children", false};
 constexpr table_row parents{"A parent or another spawned actor as an argument", false};
 constexpr table_row monitors{"`monitor` or `link_to` the handle", false};
@@ -480,6 +482,19 @@ const idiom idioms[] = {
      const auto instance = s.ask<caf::actor>(where_atom::value).value;
      return instance && instance->getf(caf::abstract_actor::is_registered_flag);
    }},
+  {"wait_for the instance", row::runs_once, needs::basic_handlers,
+   [](scene& s) {
+     const auto instance =
+       s.where == place::spawned
+         ? s.handle
+         : wait<paxtor::instance_whereabouts>(s.home.api.whereis(s.self, s.handle, patience))
+             .value.instance;
+     REQUIRE(instance);
+     caf::anon_send(s.handle, stop_atom::value);
+     s.self->wait_for(instance);
+     return instance->getf(caf::abstract_actor::is_terminated_flag);
+   },
+   false, false},
   {"the actor starts at once", row::starts, needs::basic_handlers,
    [](scene& s) {
      return s.where == place::spawned
@@ -525,6 +540,21 @@ TEST_CASE("idioms: the manual's table has exactly these rows") {
       listed[line.substr(2, line.find(" | ") - 2)] = line.ends_with("| unchanged |");
   }
   CHECK(listed == shown);
+}
+
+TEST_CASE("idioms: any duration is a timeout, rounded up, and between 1 ms and a year") {
+  const auto in_ms = [](paxtor::detail::request_timeout timeout) {
+    return timeout.value().count();
+  };
+  CHECK(in_ms(caf::timespan{30s}) == 30'000);
+  CHECK(in_ms(2001us) == 3);
+  CHECK(in_ms(1.5s) == 1500);
+  CHECK(in_ms({}) == 1);
+  CHECK(in_ms(std::chrono::hours::min()) == 1);
+  CHECK(in_ms(std::chrono::hours::max())
+        == std::chrono::milliseconds{std::chrono::years{1}}.count());
+  const std::atomic<std::chrono::milliseconds> setting{7ms};
+  CHECK(in_ms(setting) == 7);
 }
 
 TEST_CASE("idioms: each style knows its key and token as it retires, fails, moves and fails over") {

@@ -20,7 +20,7 @@
 namespace paxtor {
 
 /// Adds Paxtor's options, message types and error texts, and loads CAF's I/O module. Call it in
-/// your config's constructor. docs/guide/integration.md lists all that it changes.
+/// your config's constructor. docs/reference/caf.md lists all that it changes.
 void load(caf::actor_system_config& cfg);
 
 /// As `load`, with other defaults than node_options{}: members that differ from it. A member
