@@ -201,5 +201,22 @@ fails_with 'docs/guide/a.md:2: quotes: C.. that is from no file' quotes.sh
 quotes '<!-- from examples/a.cpp -->' '```cpp' 'return 0;'
 fails_with 'docs/guide/a.md:1: quotes: no code block' quotes.sh
 
+branches() { # branches PAGE TEXT CODE [CONDITION]: the page quotes a line from a source with a branch for each CAF
+  quotes
+  put examples/b.cpp "${4:-#ifdef CAF_VERSION_MAJOR}" '#if 1' '#endif' 'mail();' '#else // 0.17' 'send();' '#endif'
+  put "$1" 'CAF 1.x and CAF 0.17' '## b' "$2" '<!-- from examples/b.cpp -->' '```cpp' "$3" '```'
+}
+branches docs/start.md 'With CAF 1.x:' 'mail();'
+fails_with 'docs/start.md:4: quotes: only CAF 1.x .* both versions' quotes.sh
+branches docs/guide/a.md 'Write:' 'mail();'
+fails_with 'docs/guide/a.md:4: quotes: only CAF 1.x .* say so' quotes.sh
+branches docs/guide/a.md 'With CAF 1.x:' 'send();'
+fails_with 'docs/guide/a.md:4: quotes: only CAF 0.17 .* say so' quotes.sh
+branches docs/guide/a.md 'With CAF 1.x:' 'mail();' '#if CAF_VERSION > 1800'
+fails_with 'docs/guide/a.md:4: quotes: cannot tell' quotes.sh
+quotes '<!-- from examples/b_caf1.cpp -->' '```cpp' 'mail();' '```'
+put examples/b_caf1.cpp 'mail();'
+fails_with 'docs/guide/a.md:1: quotes: only CAF 1.x' quotes.sh
+
 echo "house selftest: $cases planted violations, $failures missed"
 [ "$failures" -eq 0 ] && [ "$cases" -gt 50 ]
