@@ -10,7 +10,10 @@
 
 #include <caf/io/network/default_multiplexer.hpp>
 
+#include "net/caf/remoting/broker.hpp"
+#include "net/caf/remoting/full_link.hpp"
 #include "net/caf/remoting/modules.hpp"
+#include "net/caf/runtime/instance_traffic.hpp"
 #include "test/actors/logged_by.hpp"
 #include "test/actors/nodes.hpp"
 #include "test/actors/scarce_memory.hpp"
@@ -74,9 +77,16 @@ caf::behavior boss(caf::event_based_actor* self, int depth) {
           [](caf::get_atom, int) { return std::string{}; }};
 }
 
+/// Answers with the handle that it has got before.
+caf::behavior desk(caf::event_based_actor* /*self*/) {
+  return {
+    [kept = caf::actor{}](const caf::actor& next) mutable { return std::exchange(kept, next); }};
+}
+
 const auto added = [] {
   more_types().push_back([](caf::actor_system_config& cfg) {
     paxtor::add_actor_type(cfg, "memory-worker", worker);
+    paxtor::add_actor_type(cfg, "memory-desk", desk);
     paxtor::add_actor_type(cfg, "memory-boss", boss);
     paxtor::add_actor_type(
       cfg, "memory-starting", +[](caf::event_based_actor* self) { return hold(), worker(self); });
@@ -203,6 +213,19 @@ TEST_CASE_FIXTURE(world, "R21: the backlog of a grandchild counts for its key, u
   }
 }
 
+TEST_CASE_FIXTURE(world, "R21: the backlog of a child ends with its instance") {
+  const auto key = started(host.api.name("boss", "memory-boss", caf::make_message(1)));
+  hang(key, true);
+  for (int sent = 0; sent < 100; ++sent)
+    caf::anon_send(key, text);
+  REQUIRE(ask(key).ok());
+  REQUIRE(eventually([] { return gauge::all_backlogs() == 0; }));
+  const scarce_memory memory{mib};
+  REQUIRE(eventually([&] { return memory.waiting() > 0; }));
+  caf::anon_send_exit(key, caf::exit_reason::kill);
+  CHECK(eventually([&] { return memory.waiting() == 0; }));
+}
+
 TEST_CASE_FIXTURE(world, "R21: messages that wait in a handle need memory too") {
   for (auto* from : {&host, &caller}) {
     const caf::scoped_actor self{*from->sys};
@@ -316,6 +339,60 @@ TEST_CASE_FIXTURE(world, "R21: pushes to a slow node are dropped only if memory 
       CHECK(log.find("dropped a message to an actor of another node") != std::string::npos);
   }
   CHECK(eventually([] { return gauge::all_backlogs() == 0; }));
+}
+
+TEST_CASE_FIXTURE(world, "R21: a link is closed only if what must pass takes the reserve") {
+  caf::scoped_actor reader{*caller.sys};
+  const caf::scoped_actor writer{*host.sys};
+  const auto remote = [&] {
+    REQUIRE(wait<caf::actor>(
+              reader->request(caller.api.name("desk", "memory-desk"), patience, caf::actor{reader}))
+              .ok());
+    return wait<caf::actor>(
+             writer->request(host.api.name("desk", "memory-desk"), patience, caf::actor{}))
+      .value;
+  }();
+  const auto send_errors = [&](int count) {
+    for (int sent = 0; sent < count; ++sent)
+      writer->send(remote, paxtor::make_error(errc::invalid, text));
+  };
+  const auto last_backlog = [&] {
+    REQUIRE(eventually([&] {
+      return paxtor::net::waits_for_message(
+        caf::actor_cast<caf::strong_actor_ptr>(paxtor::net::broker_of(*host.sys)));
+    }));
+    return gauge::all_backlogs();
+  };
+  const auto closes_after = [&](int count) {
+    const auto log = logged_by([&] { send_errors(count), last_backlog(); });
+    return log.find("because memory is used up") != std::string::npos;
+  };
+  const stalled_broker stall{caller};
+  while (last_backlog() < 10 * mib)
+    send_errors(50);
+  const scarce_memory memory{0};
+  gauge::read_from([] { return paxtor::session::memory_reading{1000 * mib, 4 * mib}; });
+  CHECK_FALSE(closes_after(30));
+  CHECK(closes_after(100));
+  CHECK(eventually([&] { return memory.waiting() == 0; }));
+}
+
+TEST_CASE("R21: a full link refuses no message of CAF's own") {
+  namespace net = paxtor::net;
+  const node alone{false};
+  const caf::scoped_actor receiver{*alone.sys};
+  const net::backlog queue;
+  const auto refuses = [&](auto content) {
+    return net::refuse_for_link(queue, *net::make_anonymous_element(std::move(content)),
+                                caf::actor_cast<caf::strong_actor_ptr>(receiver), nullptr);
+  };
+  CHECK(refuses(1));
+  CHECK_FALSE(refuses(caf::down_msg{}));
+#if CAF_VERSION_MAJOR < 1
+  CHECK_FALSE(refuses(caf::open_stream_msg{}));
+#else
+  CHECK_FALSE(refuses(caf::stream_close_msg{}));
+#endif
 }
 
 TEST_CASE("R21: without an answer from the kernel, the counts stand in") {
