@@ -41,5 +41,6 @@ list(APPEND bench ../../tools/commands/node_command.cpp ../../tools/cli/query.cp
 paxtor_process_program(paxtor-bench SOURCES ${bench} ${nodes} LINK paxtor_processes paxtor::sqlite)
 
 paxtor_program(paxtor-clients-bench SOURCES clients_bench.cpp LINK paxtor_tools)
-set_target_properties(paxtor-clients-bench PROPERTIES EXCLUDE_FROM_ALL ON
-                                                      RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/test")
+paxtor_program(paxtor-churn-bench SOURCES churn_bench.cpp LINK paxtor_tools)
+set_target_properties(paxtor-clients-bench paxtor-churn-bench
+                      PROPERTIES EXCLUDE_FROM_ALL ON RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/test")
