@@ -104,6 +104,7 @@ struct durable_start {
   bool verifies_saves = false;
   /// As in release_policies.
   bool app_errors_refuse = true;
+  bool refuses_catch_all = false;
   /// The cluster's feature level, as far as the host has heard.
   std::shared_ptr<std::atomic<std::uint64_t>> level =
     std::make_shared<std::atomic<std::uint64_t>>();

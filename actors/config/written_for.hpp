@@ -20,6 +20,9 @@ struct release_policies {
   /// Moves and passivation wait for all that an instance and its children wait for, and not only
   /// for the replies that it owes.
   bool waits_for_all_work = true;
+  /// A durable behavior with a catch-all gets no message that has an idempotency key. Some such
+  /// programs work, so only a program that names 0.7 or later has this.
+  bool refuses_catch_all = false;
 };
 
 /// `written_for` is that node option. If it is empty, the version counts that the program has asked

@@ -213,9 +213,11 @@ void durable_core::on_json_call(net::handler_call& call) {
     try {
       auto values = call_handler(*message, incoming.key ? &key : nullptr);
       if (!values)
-        return turn_failure{turn_failure::kind::no_handler,
-                            values.why() + ": give json_call the handler's parameters", errc::none,
-                            subject};
+        return turn_failure{
+          turn_failure::kind::no_handler,
+          values.why()
+            + (catch_all_ == catch_all::present ? "" : ": give json_call the handler's parameters"),
+          errc::none, subject};
       returned = *values ? **values
                          : caf::make_message(net::lost_reply(
                            "was not returned: the handler of a json_call must not delegate it, or "

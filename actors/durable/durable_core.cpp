@@ -84,6 +84,7 @@ durable_core::durable_core(durable_actor& self, durable_setup setup,
       reply_patience_(start.reply_patience),
       verifies_saves_(start.verifies_saves || setup_.options->verify_saves),
       app_errors_refuse_(start.app_errors_refuse),
+      refuses_catch_all_(start.refuses_catch_all),
       mistakes_{net::logger{start.node}, instance_->key(), start.type},
       meter_(start.meters->at(start.type)),
       turns_(*this, instance_of(*instance_, *setup_.options, start)),
@@ -121,7 +122,7 @@ caf::behavior durable_core::own_handlers() {
       timer_ms_ = 0;
       settle();
     },
-    [this](catch_all_probe_atom) { probe_for_catch_all(); },
+    [this](catch_all_probe_atom) { report_catch_all(); },
     [this](actors::has_caller_atom) { run_postponed_function(); },
     [this](actors::time_moved_atom) {
       timer_ms_ = 0;
@@ -169,6 +170,7 @@ caf::behavior durable_core::make_behavior() {
 
 void durable_core::run_function() {
   handlers_ = std::exchange(setup_.make_behavior, nullptr)(self_);
+  catch_all_ = catch_all::unknown;
   turns_.on_started(alarm_handlers_.contains({}));
 }
 
@@ -205,7 +207,7 @@ void durable_core::after_message() {
 }
 
 void durable_core::quit(caf::error reason) {
-  if (turns_.instance().closing())
+  if (turns_.instance().closing() || catch_all_ == catch_all::probing)
     return;
   exit_reason_ = std::move(reason);
   turns_.close(actors::boot_now(), std::min(reply_patience_, instance_->exit_patience()),

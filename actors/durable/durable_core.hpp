@@ -152,10 +152,13 @@ private:
   // -- durable_turns.cpp: the user's code, and its failures ---------------------------------------
   /// The user's code is about to change something.
   void note_change();
-  /// Tries the behavior with a message that has another form too, with or without a key.
-  [[nodiscard]] bool invoke_first_form(net::handler_call& call);
+  /// Call it in a turn, before the behavior gets a message that has an idempotency key. If there is
+  /// a problem, the turn must fail with it.
+  [[nodiscard]] std::optional<problem> admit_keyed_message();
+  /// Runs the catch-all, if there is one. So the turn must fail then.
+  [[nodiscard]] std::optional<problem> find_catch_all();
+  void report_catch_all();
   [[nodiscard]] bool invoke_fallback(net::handler_call& call);
-  void probe_for_catch_all();
   /// Runs a handler that no request has caused. It is recorded if it is slow, because requests wait
   /// behind it.
   [[nodiscard]] session::turn_result run_timed(const char* subject,
@@ -223,6 +226,7 @@ private:
   std::chrono::milliseconds reply_patience_;
   bool verifies_saves_;
   bool app_errors_refuse_;
+  bool refuses_catch_all_;
   actors::mistake_reporter mistakes_;
   std::shared_ptr<actors::type_meter> meter_;
   session::turn_runner turns_;
@@ -237,8 +241,9 @@ private:
   std::optional<std::uint64_t> function_due_ms_;
   caf::behavior handlers_;
   caf::behavior fallback_;
-  /// Counts the calls of `note_change`.
-  std::uint64_t changes_ = 0;
+  /// Whether `handlers_` has one.
+  enum class catch_all : std::uint8_t { unknown, probing, absent, present };
+  catch_all catch_all_ = catch_all::unknown;
   /// By kind, and the single alarm has none. Shared, because a handler may replace itself.
   std::map<std::string, std::shared_ptr<named_alarm_handler>> alarm_handlers_;
   std::map<session::reply_id, std::function<void()>> actions_;

@@ -129,6 +129,8 @@ void durable_core::on_plain_message(net::handler_call& call) {
 
 auto durable_core::run_handler(net::handler_call& call, bool has_key)
   -> std::variant<session::call_reply, session::turn_failure> {
+  if (auto refusal = has_key ? admit_keyed_message() : std::nullopt)
+    return session::turn_failure{session::turn_failure::kind::no_handler, std::move(refusal->text)};
   auto& element = *self_->current_mailbox_element();
   const bool had_sender = element.sender != nullptr;
   answer_path_ = net::answer_path{element};
@@ -142,7 +144,7 @@ auto durable_core::run_handler(net::handler_call& call, bool has_key)
     if (!has_key) {
       if (!call.invoke(handlers_))
         (void)invoke_fallback(call);
-    } else if (!invoke_first_form(call)) {
+    } else if (!call.invoke(handlers_)) {
       net::handler_call keyless{rest.emplace(net::without_first(net::take_content(element)))};
       if (rest->empty() || (!keyless.invoke(handlers_) && !invoke_fallback(keyless)))
         failure = {session::turn_failure::kind::no_handler, "no handler takes " + types()};

@@ -58,7 +58,6 @@ void require(const session::row_refusal& refusal) {
 // -- what handlers call ---------------------------------------------------------------------------
 
 void durable_core::note_change() {
-  ++changes_;
   answer_path_.set_has_changed(true);
   settle_soon();
 }
@@ -119,9 +118,10 @@ result<std::optional<caf::message>> durable_core::call_handler(caf::message valu
   if (values.empty())
     return problem{"no handler takes an empty message"};
   const bool has_key = values.match_element<once>(0);
+  if (auto refusal = has_key || key != nullptr ? admit_keyed_message() : std::nullopt)
+    return std::move(*refusal);
   const auto dispatch = [&]() -> result<std::optional<caf::message>> {
-    if (net::handler_call call{values};
-        has_key || key != nullptr ? invoke_first_form(call) : call.invoke(handlers_))
+    if (net::handler_call call{values}; call.invoke(handlers_))
       return std::move(call.reply);
     caf::message other;
     if (has_key)
@@ -146,33 +146,46 @@ result<std::optional<caf::message>> durable_core::call_handler(caf::message valu
   }
 }
 
-// CAF tells neither which handlers a behavior has, nor which one has run. Trying the other form as
-// well could run a request twice. So a catch-all can only be found and reported. The probe reaches
-// the user's code, and therefore waits for the symptom: a success without a change or a value.
-bool durable_core::invoke_first_form(net::handler_call& call) {
-  const auto changes_before = changes_;
-  if (!call.invoke(handlers_))
-    return false;
-  if (net::caf_version >= 10000 && changes_ == changes_before && call.reply && call.reply->empty()
-      && meter_->claim_catch_all_probe())
+// Such a message has two forms, and a catch-all takes whichever is tried first. CAF tells neither
+// which handlers a behavior has, nor which one has run, and trying both could run a request twice.
+std::optional<problem> durable_core::admit_keyed_message() {
+  if (refuses_catch_all_)
+    return find_catch_all();
+  if (meter_->claim_catch_all_probe())
     self_->enqueue(net::make_anonymous_element(catch_all_probe_atom::value), self_->context());
-  return true;
+  return std::nullopt;
 }
 
-void durable_core::probe_for_catch_all() {
-  const auto probe = [this]() -> std::variant<session::call_reply, turn_failure> {
-    auto message = caf::make_message(catch_all_probe_atom::value);
+std::optional<problem> durable_core::find_catch_all() {
+  if (catch_all_ == catch_all::unknown) {
+    // A catch-all that delegates or makes a promise must not answer the current request.
+    auto& element = *self_->current_mailbox_element();
+    auto sender = std::exchange(element.sender, nullptr);
+    const auto id = std::exchange(element.mid, caf::make_message_id());
+    auto probe = caf::make_message(catch_all_probe_atom::value);
+    catch_all_ = catch_all::probing;
     try {
-      if (!net::handler_call{message}.invoke(handlers_))
-        return session::call_reply{};
+      catch_all_ =
+        net::handler_call{probe}.invoke(handlers_) ? catch_all::present : catch_all::absent;
     } catch (...) {
-      // Only a catch-all can have thrown.
+      catch_all_ = catch_all::present;
     }
-    return turn_failure{turn_failure::kind::no_handler,
-                        "a handler for caf::message takes request_once and durable messages away "
-                        "from their handlers: move it to self->set_fallback in the type "
-                          + mistakes_.type,
-                        errc::none, "that looks for a catch-all"};
+    element.sender = std::move(sender);
+    element.mid = id;
+  }
+  if (catch_all_ == catch_all::absent)
+    return std::nullopt;
+  return problem{"a handler for caf::message takes request_once and durable messages away from "
+                 "their handlers: move it to self->set_fallback in the type "
+                 + mistakes_.type};
+}
+
+void durable_core::report_catch_all() {
+  const auto probe = [this]() -> std::variant<session::call_reply, turn_failure> {
+    if (auto found = find_catch_all())
+      return turn_failure{turn_failure::kind::no_handler, std::move(found->text), errc::none,
+                          "that looks for a catch-all"};
+    return session::call_reply{};
   };
   // As a JSON call, because every type undoes those.
   (void)turns_.on_call({turn_cause::json_call}, probe);

@@ -70,6 +70,7 @@ host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_un
       lease_(std::move(lease)),
       mailboxes_(std::move(mailboxes)) {
   durable_start_.app_errors_refuse = policies.app_errors_refuse;
+  durable_start_.refuses_catch_all = policies.refuses_catch_all;
   durable_start_.post = std::move(post);
   durable_start_.meters =
     meters ? std::move(meters) : std::make_shared<type_meters>(make_type_meters(home_system()));

@@ -30,11 +30,6 @@ caf::behavior sum(sum_ptr self) {
     [](const paxtor::once&, caf::ok_atom) {},
   };
 #if CAF_VERSION_MAJOR >= 1
-  if (self->key().as<std::string>() == "catch-all")
-    return handlers.or_else([self](const caf::message& other) {
-      if (!other.match_element<paxtor::once>(0))
-        self->edit() += 1000;
-    });
   self->set_fallback([self](const caf::message& unknown) {
     self->edit() += 100 * static_cast<int>(unknown.size());
   });
@@ -44,9 +39,32 @@ caf::behavior sum(sum_ptr self) {
   return handlers;
 }
 
+#if CAF_VERSION_MAJOR >= 1
+using any_message = caf::message;
+#else
+// CAF 0.17 has no catch-all, but the host takes a handler of its probe for one.
+using any_message = paxtor::detail::atom<"pxCatchAll">;
+#endif
+
+/// The key says what its catch-all does beside a change.
+caf::behavior sum_with_catch_all(sum_ptr self) {
+  return caf::message_handler{sum(self).as_behavior_impl()}.or_else(
+    [self, habit = self->key().as<std::string>()](const any_message&) {
+      self->edit() += 1000;
+      if (habit == "promises")
+        self->make_response_promise().deliver(true);
+      if (habit == "quits")
+        self->quit();
+      if (habit == "throws")
+        throw std::runtime_error{"on purpose"};
+      return true;
+    });
+}
+
 [[maybe_unused]] const bool types_known = [] {
   more_types().push_back([](caf::actor_system_config& cfg) {
     paxtor::add_durable_type(cfg, "idiom-sum", sum, {.transactional = true});
+    paxtor::add_durable_type(cfg, "catch-all", sum_with_catch_all, {.transactional = true});
   });
   return true;
 }();
@@ -95,16 +113,51 @@ TEST_CASE_FIXTURE(sum_stage, "durable idioms: the fallback gets only what no han
   CHECK(failures_of("sum").count == 0);
 }
 
-#if CAF_VERSION_MAJOR >= 1
-
-TEST_CASE_FIXTURE(sum_stage, "durable idioms: a catch-all in the behavior is reported once") {
-  target = voter.api.name("catch-all", "idiom-sum");
-  ask_once(caf::add_atom_v);
-  ask_once(caf::add_atom_v);
-  CHECK(value() == 0); // The probe's change is undone.
-  REQUIRE(eventually([&] { return failures_of("catch-all").count == 1; }));
-  CHECK(failures_of("catch-all").last.find("move it to self->set_fallback") != std::string::npos);
+TEST_CASE_FIXTURE(sum_stage,
+                  "durable idioms: a fallback does not get a durable message's own key") {
+  REQUIRE(run([&](sum_ptr self) {
+    self->send_durably(host.api.name("sum", "idiom-sum"), paxtor::once{"key"}, caf::sub_atom_v);
+  }));
+  CHECK(eventually([&] { return value() == 100; }));
 }
+
+TEST_CASE_FIXTURE(sum_stage, "durable idioms: an earlier program's catch-all is only reported") {
+  target = voter.api.name("quits", "catch-all");
+  const auto context = context_of(target);
+  ask_once(caf::put_atom_v);
+  ask_once(caf::put_atom_v);
+  CHECK(value() == 20); // The probe's change is undone.
+  CHECK(context_of(target).token() == context.token());
+  REQUIRE(eventually([&] { return failures_of("quits").count == 1; }));
+  CHECK(failures_of("quits").last.find("move it to self->set_fallback") != std::string::npos);
+}
+
+TEST_CASE_FIXTURE(sum_stage, "durable idioms: from 0.7 on no message succeeds in a catch-all") {
+  auto options = cluster.client_options("strict");
+  options.written_for = "0.7";
+  auto& strict = cluster.add(options);
+  drain();
+  for (const auto* habit : {"returns", "returns", "promises", "quits", "throws"}) {
+    CAPTURE(habit);
+    target = voter.api.name(habit, "catch-all");
+    const auto refused =
+      wait<bool>(voter.api.request_once(caller, target, patience, caf::add_atom_v));
+    CHECK(refused.code == paxtor::errc::invalid);
+    CHECK(paxtor::describe(refused.error).find("set_fallback") != std::string::npos);
+    CHECK(value() == 0);
+  }
+  target = voter.api.name("sum", "idiom-sum");
+  ask_once(caf::add_atom_v);
+  CHECK(value() == 1);
+  REQUIRE(run([&](sum_ptr self) {
+    self->send_durably(strict.api.name("receiver", "catch-all"), caf::put_atom_v);
+  }));
+  target = voter.api.name("receiver", "catch-all");
+  CHECK(eventually([&] { return failures_of("receiver").count >= 2; })); // Its sender keeps it.
+  CHECK(value() == 0);
+}
+
+#if CAF_VERSION_MAJOR >= 1
 
 TEST_CASE_FIXTURE(sum_stage, "durable idioms: the changes of CAF's callbacks are saved") {
   REQUIRE(run([](sum_ptr self) {
