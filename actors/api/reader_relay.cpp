@@ -12,6 +12,11 @@
 
 namespace paxtor::detail {
 
+bool is_returned_value(caf::event_based_actor& self, const caf::error& error) {
+  return error == caf::sec::unexpected_response
+         && !self.current_mailbox_element()->content().match_elements<caf::error>();
+}
+
 reader_relay::reader_relay(caf::actor_config& cfg, const caf::actor& reader)
     : caf::event_based_actor(cfg), reader_(reader.address()) {
   set_down_handler([this](const caf::down_msg&) { quit(); });
@@ -52,8 +57,7 @@ void reader_relay::on_answer(std::uint64_t number, const caf::error& error) {
   awaits_reader_ = false;
   if (number != number_)
     return send_news();
-  // CAF makes that error here if the handler has returned a value, which is no failure.
-  if (!error || error == caf::sec::unexpected_response) {
+  if (!error || is_returned_value(*this, error)) {
     news_ = {};
     pause_ = first_pause;
     return is_last_ ? quit() : on_handled();

@@ -14,6 +14,10 @@
 
 namespace paxtor::detail {
 
+/// For the error handler of a request that expects no value. True: the receiver has returned one,
+/// which is no failure. A receiver may also pass on that same error from a request of its own.
+[[nodiscard]] bool is_returned_value(caf::event_based_actor& self, const caf::error& error);
+
 /// Gives an actor of the program one message at a time, and ends with that actor. If the reader
 /// answers with an error, it gets the same message again after a pause: going on would
 /// leave a gap that the reader cannot see.

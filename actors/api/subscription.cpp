@@ -10,6 +10,7 @@
 
 #include <paxtor/cluster.hpp>
 
+#include "actors/api/reader_relay.hpp"
 #include "actors/singleton/singleton_proxy.hpp"
 #include "net/caf/runtime/version.hpp"
 #include "net/telemetry/log.hpp"
@@ -86,7 +87,7 @@ private:
     request(singleton_, request_timeout, caf::subscribe_atom_v, caf::actor_cast<caf::actor>(this))
       .then([this, attempt = attempt_] { on_subscribed(attempt); },
             [this, attempt = attempt_](const caf::error& error) {
-              if (error == caf::sec::unexpected_response) // The handler has returned a value.
+              if (detail::is_returned_value(*this, error))
                 on_subscribed(attempt);
               else
                 on_error(attempt, error);

@@ -9,6 +9,7 @@
 #include <paxtor/durable.hpp>
 #include <paxtor/subscription.hpp>
 
+#include "test/actors/logged_by.hpp"
 #include "test/actors/nodes.hpp"
 #include "test/actors/puppet.hpp"
 
@@ -88,10 +89,20 @@ caf::behavior publisher(self_ptr self) {
   };
 }
 
+/// Every other time it passes on the error that CAF also makes of a returned value.
+caf::behavior moody_publisher() {
+  return {[](caf::subscribe_atom, const caf::actor&) -> caf::result<bool> {
+    if (heard.add("asked") % 2 == 1)
+      return caf::make_error(caf::sec::unexpected_response);
+    return true;
+  }};
+}
+
 [[maybe_unused]] const bool types_known = [] {
   more_types().push_back([](caf::actor_system_config& cfg) {
     paxtor::add_durable_type(cfg, "failing-reader", failing_reader, {.transactional = true});
     paxtor::add_actor_type(cfg, "publisher", publisher);
+    paxtor::add_actor_type(cfg, "moody-publisher", moody_publisher);
   });
   return true;
 }();
@@ -198,6 +209,48 @@ TEST_CASE_FIXTURE(reader_stage, "subscription: an exit message ends it, and bad 
   CHECK_THROWS_AS(paxtor::subscribe(self, caf::actor{}), std::invalid_argument);
   CHECK_THROWS_AS(paxtor::subscribe(self, subscription), std::invalid_argument);
   CHECK_THROWS_AS(paxtor::subscribe(self, topic_at(voter), 0ms), std::invalid_argument);
+}
+
+TEST_CASE_FIXTURE(reader_stage,
+                  "subscription: a passed-on error is a failure, and a value is none") {
+  const caf::scoped_actor self{*voter.sys};
+  paxtor::subscribe(self, voter.api.name("topic", "moody-publisher"), 1h);
+  REQUIRE(heard.gets("asked", 2));
+  let_time_pass();
+  CHECK(heard.count("asked") == 2);
+}
+
+TEST_CASE_FIXTURE(reader_stage, "subscription: single failures do not add up to a warning") {
+  const caf::scoped_actor self{*voter.sys};
+  const auto log = logged_by([&] {
+    paxtor::subscribe(self, voter.api.name("topic", "moody-publisher"), 1ms);
+    CHECK(heard.gets("asked", 20));
+  });
+  CHECK(log.find("keeps failing") == std::string::npos);
+}
+
+TEST_CASE_FIXTURE(reader_stage, "subscription: a newer report ends the repeats of a failed one") {
+  owner leader{voter, "leader"};
+  REQUIRE(leader.result().ok());
+  const auto observer = voter.sys->spawn([&](self_ptr self) -> caf::behavior {
+    voter.api.observe(self, "leader");
+    self->set_default_handler([](caf::scheduled_actor*, auto&) -> paxtor::net::default_answer {
+      heard.add("stray");
+      return caf::message{};
+    });
+    return {[](const paxtor::holder_report& report) -> caf::result<bool> {
+      heard.add(report.holders.empty() ? "free" : "held");
+      if (report.holders.empty())
+        return true;
+      return caf::make_error(caf::sec::unexpected_response);
+    }};
+  });
+  CHECK(heard.gets("held", 2));
+  leader.end();
+  CHECK(heard.gets("free"));
+  let_time_pass();
+  CHECK(heard.count("stray") == 0);
+  caf::anon_send_exit(observer, caf::exit_reason::user_shutdown);
 }
 
 } // namespace subscription_test
