@@ -3,9 +3,11 @@
 /// \file
 /// The records of slow requests that a host keeps for one singleton type.
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace paxtor::actors {
@@ -29,6 +31,16 @@ struct slow_request {
   }
   /// True if it has spent most of its time in its singleton's own code, and not in waiting.
   [[nodiscard]] bool is_cause() const { return start_ms + handler_ms >= mailbox_ms + save_ms; }
+
+  /// Its numbers, under the names that they have in the log and in JSON.
+  [[nodiscard]] auto figures() const {
+    return std::to_array<std::pair<const char*, std::uint64_t>>({{"total_ms", total_ms()},
+                                                                 {"start_ms", start_ms},
+                                                                 {"mailbox_ms", mailbox_ms},
+                                                                 {"handler_ms", handler_ms},
+                                                                 {"save_ms", save_ms},
+                                                                 {"count", count}});
+  }
 
   void fields(auto& archive) {
     archive(key, message, start_ms, mailbox_ms, handler_ms, save_ms, at_ms, count);

@@ -161,9 +161,7 @@ caf::behavior durable_core::make_behavior() {
   settle_soon(); // An alarm that is overdue runs before the first message.
   if (!postpones_function())
     run_function();
-  request_timer_.on_started(
-    actors::request_timer::moment{instance_->start_began().time_since_epoch()},
-    actors::type_meter::clock::now());
+  end_start(actors::request_timer::moment{instance_->start_began().time_since_epoch()});
   after_message();
   return intercepted_handlers();
 }
@@ -179,9 +177,20 @@ void durable_core::run_postponed_function() {
     return;
   function_due_ms_.reset();
   settle_soon();
+  const auto began = actors::type_meter::clock::now();
   run_function();
+  // The host records only the first part of this start.
+  meter_->record_slow(instance_->key(), "its start", end_start(began));
   // For the timeout of its handlers.
   self_->event_based_actor::become(intercepted_handlers());
+}
+
+actors::request_times durable_core::end_start(actors::request_timer::moment began) {
+  const auto now = actors::type_meter::clock::now();
+  const actors::request_times times{.start = now - began};
+  // A start that is slow by itself has its own record, so no request counts it again.
+  request_timer_.on_started(meter_->is_slow(times) ? now : began, now);
+  return times;
 }
 
 caf::behavior durable_core::intercepted_handlers() {

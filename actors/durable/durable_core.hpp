@@ -122,6 +122,8 @@ private:
   /// which could bring erased state back.
   [[nodiscard]] bool postpones_function() const { return function_due_ms_.has_value(); }
   void run_postponed_function();
+  /// Returns the time that the start has taken.
+  actors::request_times end_start(actors::request_timer::moment began);
   /// Ends each message: throws what has made a turn fatal, and sees that `settle` follows.
   void after_message();
   /// Makes sure that `settle` runs after the current handler.

@@ -170,13 +170,9 @@ void to_json(nlohmann::json& out, const hosted_slow_request& slow) {
          {"type", slow.type},
          {"node", slow.node},
          {"at", paxtor::to_string(slow.at())},
-         {"request", slow.message},
-         {"total_ms", slow.total_ms()},
-         {"start_ms", slow.start_ms},
-         {"mailbox_ms", slow.mailbox_ms},
-         {"handler_ms", slow.handler_ms},
-         {"save_ms", slow.save_ms},
-         {"count", slow.count}};
+         {"request", slow.message}};
+  for (const auto& [name, number] : slow.figures())
+    out[name] = number;
 }
 
 void to_json(nlohmann::json& out, const cluster_activity& activity) {

@@ -1,6 +1,7 @@
 // The host counts what its singletons do.
 
 #include <chrono>
+#include <tuple>
 #include <utility>
 
 #include "actors/common/boot_clock.hpp"
@@ -17,6 +18,16 @@ constexpr std::chrono::seconds pause_between_passes{1};
 /// A pass is cut into slices, so that a million instances do not hold up an order to stop (F1).
 constexpr int instances_per_slice = 4096;
 constexpr std::chrono::milliseconds pause_between_slices{25};
+
+void log_slow_request(const net::logger& log, const std::string& type, const slow_request& slow) {
+  const auto warn = [&](const auto&... figure) {
+    log.warn("a request was slow", {{"name", slow.key},
+                                    {"type", type},
+                                    {"request", slow.message},
+                                    net::fact{figure.first, figure.second}...});
+  };
+  std::apply(warn, slow.figures());
+}
 
 } // namespace
 
@@ -41,15 +52,7 @@ void host_actor::log_slow_requests() {
   for (const auto& [type, meter] : *durable_start_.meters) {
     const auto period = meter->end_slow_period();
     for (const auto& slow : period.records)
-      log_.warn("a request was slow", {{"name", slow.key},
-                                       {"type", type},
-                                       {"request", slow.message},
-                                       {"total_ms", slow.total_ms()},
-                                       {"start_ms", slow.start_ms},
-                                       {"mailbox_ms", slow.mailbox_ms},
-                                       {"handler_ms", slow.handler_ms},
-                                       {"save_ms", slow.save_ms},
-                                       {"count", slow.count}});
+      log_slow_request(log_, type, slow);
     if (period.left_out > 0)
       log_.warn("more requests were slow, and have no record",
                 {{"type", type}, {"count", period.left_out}});

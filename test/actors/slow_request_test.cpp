@@ -32,7 +32,7 @@ void nap(self_ptr) {
 [[maybe_unused]] const bool types_known = [] {
   more_types().push_back([](caf::actor_system_config& cfg) {
     paxtor::add_durable_type(cfg, "timed", [](durable_int* self) {
-      if (self->key().as<std::string>() == "start")
+      if (self->key().as<std::string>() == "start" || self->state() < 0)
         nap(self);
       self->on_alarm([self](paxtor::wall_time) { nap(self); });
       return puppet(self);
@@ -180,6 +180,63 @@ TEST_CASE_FIXTURE(timed_stage, "slow request: a plain singleton is sampled") {
   }));
   busy.open();
   CHECK(record_of("plain", &slow_request::handler_ms).message == "a sample");
+}
+
+TEST_CASE("slow log: it counts all requests of a key that it leaves out") {
+  slow_log records;
+  for (int i = 0; i < 3; ++i)
+    records.add({.key = "waits", .mailbox_ms = 1000});
+  for (std::size_t i = 0; i < slow_log::max_per_period; ++i)
+    records.add({.key = std::to_string(i), .handler_ms = 1000});
+  CHECK(records.end_period(0).left_out == 3);
+}
+
+TEST_CASE("slow log: the newest record of any host comes first") {
+  paxtor::actors::cluster_activity all;
+  for (const std::uint64_t at_ms : {1U, 3U, 2U}) {
+    paxtor::actors::host_activity answer;
+    answer.types.emplace_back().slow.push_back({.key = "1", .at_ms = at_ms});
+    all.add("h" + std::to_string(at_ms), answer);
+  }
+  REQUIRE(all.slow.size() == 3);
+  CHECK(std::ranges::is_sorted(all.slow, std::greater{}, &slow_request::at_ms));
+}
+
+TEST_CASE_FIXTURE(timed_stage, "slow request: a slow start counts once") {
+  const auto began = std::chrono::steady_clock::now();
+  REQUIRE(ask(host.api.name("start", "timed")).ok());
+  const auto seconds = (std::chrono::steady_clock::now() - began) / 1s;
+  // On a slow machine the request may have taken another second.
+  CHECK(std::cmp_less_equal(record_of("start", &slow_request::start_ms).count, seconds));
+}
+
+TEST_CASE_FIXTURE(timed_stage, "slow request: a postponed function counts as a start") {
+  // No host has that type. So the key starts again only to send, without its function.
+  const auto nobody = host.api.name("nobody", "no-such-type");
+  const auto sender = host.api.name("sender", "timed");
+  REQUIRE(ask(sender, [&](self_ptr actor) {
+            auto& durable = dynamic_cast<durable_int&>(*actor);
+            durable.edit() = -1;
+            durable.send_durably(nobody, 0);
+          }).ok());
+  host.api.leave();
+  const caf::scoped_actor self{*voter.sys};
+  REQUIRE(eventually([&] {
+    const auto why = wait<paxtor::lock_report>(voter.api.why(self, "sender")).value.singleton;
+    return why && why->state == paxtor::singleton_state::running && why->node == "a";
+  }));
+  REQUIRE(ask(voter.api.name("sender", "timed")).ok());
+  record_of("sender", &slow_request::start_ms);
+}
+
+TEST_CASE_FIXTURE(timed_stage,
+                  "slow request: it has a record if its instance dies before the save") {
+  CHECK_FALSE(ask(host.api.name("dies", "timed"), [](self_ptr actor) {
+                nap(actor);
+                ++dynamic_cast<durable_int&>(*actor).edit();
+                actor->quit(caf::exit_reason::kill); // CAF's own, which does not wait for the save.
+              }).ok());
+  record_of("dies", &slow_request::handler_ms);
 }
 
 } // namespace slow_request_test
