@@ -201,6 +201,25 @@ std::vector<caf::strong_actor_ptr> children_of(const caf::abstract_actor& parent
   return adoptions->handles_of(adoptions->groups.children_of(id));
 }
 
+children_page children_of_instances(const caf::actor_system& system, local_actor_id first,
+                                    int most) {
+  children_page page;
+  auto& directory = directory_of_adoptions();
+  const std::lock_guard guard{directory.mutex};
+  const auto known = directory.systems.find(&system);
+  if (known == directory.systems.end())
+    return page;
+  const auto& adoptions = known->second;
+  auto at = adoptions.members.lower_bound(first);
+  for (; at != adoptions.members.end() && most > 0; ++at, --most)
+    if (const auto instance = adoptions.instance_of(at->first))
+      if (auto child = at->second.handle.lock())
+        page.children.push_back({local_actor_id{instance->group()}, std::move(child)});
+  if (at != adoptions.members.end())
+    page.next = at->first;
+  return page;
+}
+
 std::shared_ptr<detail::instance_state> instance_above(const caf::actor_system& system,
                                                        caf::actor_id actor) {
   auto& directory = directory_of_adoptions();

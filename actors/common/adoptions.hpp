@@ -47,6 +47,21 @@ void monitor_group(caf::actor_addr watcher, const caf::strong_actor_ptr& root);
 
 [[nodiscard]] std::vector<caf::strong_actor_ptr> children_of(const caf::abstract_actor& parent);
 
+/// Some of the actors that instances have adopted, at any depth.
+struct children_page {
+  struct child {
+    local_actor_id instance;
+    caf::strong_actor_ptr actor;
+  };
+  std::vector<child> children;
+  /// The `first` of the next page. Not valid(): this is the last one.
+  local_actor_id next;
+};
+
+/// Looks at no more than `most` actors, in the order of their ids.
+[[nodiscard]] children_page children_of_instances(const caf::actor_system& system,
+                                                  local_actor_id first, int most);
+
 /// The instance that has adopted this actor, at any depth. Null: none has. It allocates nothing.
 [[nodiscard]] std::shared_ptr<detail::instance_state>
 instance_above(const caf::actor_system& system, caf::actor_id actor);

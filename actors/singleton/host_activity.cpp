@@ -15,8 +15,8 @@ namespace {
 
 constexpr std::chrono::seconds pause_between_passes{1};
 
-/// A pass is cut into slices, so that a million instances do not hold up an order to stop (F1).
-constexpr int instances_per_slice = 4096;
+/// A pass is cut into slices, so that a million actors do not hold up an order to stop (F1).
+constexpr int actors_per_slice = 4096;
 constexpr std::chrono::milliseconds pause_between_slices{25};
 
 void log_slow_request(const net::logger& log, const std::string& type, const slow_request& slow) {
@@ -84,8 +84,12 @@ std::uint64_t host_actor::collect_requests(instance& running) {
 }
 
 void host_actor::count_slice(local_actor_id first) {
+  if (!first.valid() && !look_at_children(actors_per_slice)) {
+    delayed_send(this, pause_between_slices, count_atom::value, std::uint64_t{0});
+    return;
+  }
   auto next = instances_.lower_bound(first);
-  for (int done = 0; next != instances_.end() && done < instances_per_slice; ++next, ++done) {
+  for (int done = 0; next != instances_.end() && done < actors_per_slice; ++next, ++done) {
     auto& running = next->second;
     look_for_stall(running);
     activity_->visit(running.meter->type(), running.state->key(), collect_requests(running),

@@ -152,6 +152,8 @@ private:
   struct busy_child {
     std::shared_ptr<net::instance_traffic> traffic = std::make_shared<net::instance_traffic>();
     silence silent{};
+    /// The current pass has found it busy.
+    bool is_seen = false;
   };
 
   struct instance {
@@ -250,7 +252,8 @@ private:
   // -- host_stalls.cpp ---------------------------------------------------------------------------
   /// Call it once in each pass.
   void look_for_stall(instance& running);
-  void look_at_children(instance& running) const;
+  /// A pass begins with this. False: call it again, for the next `most` children.
+  [[nodiscard]] bool look_at_children(int most);
   /// `member` is the instance or one of its children, and has work.
   void probe_member(const instance& running, const caf::strong_actor_ptr& member,
                     net::instance_traffic& traffic, silence& silent) const;
@@ -305,6 +308,7 @@ private:
   /// Of the pass under way, by type.
   std::map<std::string, std::vector<stalled_key>> stalled_;
   std::vector<local_actor_id> new_stalls_;
+  local_actor_id next_child_;
   /// Some of the keys that the last pass has found stalled in a handler.
   std::vector<std::string> blocking_keys_;
   /// When the starts began that have no instance yet, by key and token.

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <functional>
-#include <iterator>
 
 #include <paxtor/error.hpp>
 
@@ -65,19 +64,20 @@ void host_actor::probe_member(const instance& running, const caf::strong_actor_p
                             is_child ? "a sample of a child" : "a sample", silent.in_handler));
 }
 
-void host_actor::look_at_children(instance& running) const {
-  auto before = std::exchange(running.busy_children, {});
-  for (auto unseen = children_of(*running.actor->get()); !unseen.empty();) {
-    auto child = std::move(unseen.back());
-    unseen.pop_back();
-    std::ranges::move(children_of(*child->get()), std::back_inserter(unseen));
-    if (!net::has_ended(child.get()) && !net::waits_for_message(child)) {
-      running.busy_children.insert(before.extract(child->id()));
-      auto& busy = running.busy_children[child->id()];
-      probe_member(running, child, *busy.traffic, busy.silent);
+bool host_actor::look_at_children(int most) {
+  auto page = children_of_instances(system(), next_child_, most);
+  for (auto& [root, child] : page.children) {
+    const auto running = instances_.find(root);
+    if (running != instances_.end() && !net::has_ended(child.get())
+        && !net::waits_for_message(child)) {
+      auto& busy = running->second.busy_children[child->id()];
+      busy.is_seen = true;
+      probe_member(running->second, child, *busy.traffic, busy.silent);
     }
     const net::guest last{std::move(child)};
   }
+  next_child_ = page.next;
+  return !next_child_.valid();
 }
 
 std::optional<stalled_key> host_actor::stall_of(const instance& running, std::uint32_t passes) {
@@ -106,8 +106,9 @@ void host_actor::look_for_stall(instance& running) {
     probe_member(running, running.actor, traffic, running.silent);
   else
     running.silent = {};
-  if (running.state->group() != 0)
-    look_at_children(running);
+  std::erase_if(running.busy_children, [](const auto& child) { return !child.second.is_seen; });
+  for (auto& [id, child] : running.busy_children)
+    child.is_seen = false;
   const auto stall = stall_of(running, passes_until_stalled);
   const bool was_stalled = std::exchange(running.is_stalled, stall.has_value());
   if (was_stalled && !stall)

@@ -6,6 +6,7 @@
 
 #include <paxtor/durable.hpp>
 
+#include "actors/common/adoptions.hpp"
 #include "actors/node/cluster_report.hpp"
 #include "test/actors/nodes.hpp"
 #include "test/actors/puppet.hpp"
@@ -119,6 +120,28 @@ TEST_CASE_FIXTURE(stage, "stall: the handlers that block all threads come before
   first.open();
   second.open();
   CHECK(eventually([&] { return jobs == 12; }));
+}
+
+TEST_CASE_FIXTURE(stage, "stall: the host finds a hung child behind a whole slice of others") {
+  const auto parent = voter.api.name("parent", "puppet");
+  std::vector<caf::actor> idle(4200);
+  REQUIRE(ask(parent, [&](self_ptr actor) {
+            for (auto& child : idle) {
+              child = actor->spawn(puppet);
+              paxtor::adopt(actor, child);
+            }
+          }).ok());
+  const auto page =
+    paxtor::actors::children_of_instances(*host.sys, paxtor::local_actor_id{idle[0].id()}, 10);
+  CHECK(page.children.size() == 10);
+  CHECK(page.next.value == idle[10].id());
+  const gate busy;
+  busy.hold(child_of(parent));
+  const caf::scoped_actor self{*voter.sys};
+  CHECK(eventually([&] {
+    const auto why = wait<paxtor::lock_report>(voter.api.why(self, "parent")).value.singleton;
+    return why && why->problem.starts_with("a child that it has adopted");
+  }));
 }
 
 } // namespace stall_test
