@@ -145,7 +145,8 @@ std::string unique_name(const std::string& tool) {
       *c = '-';
   }
   char tail[8];
-  std::snprintf(tail, sizeof tail, "%06x", std::random_device{}() & 0xffffff);
+  // It begins with a letter, so that the dashboard does not take it for a program's process id.
+  std::snprintf(tail, sizeof tail, "%06x", 0xa00000 + std::random_device{}() % 0x600000);
   return tool + "-" + host + "-" + std::to_string(getpid()) + "-" + tail;
 }
 

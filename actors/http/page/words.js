@@ -174,7 +174,8 @@ export function shorten(text, most = 120) {
 export const ownerName = owner => (owner.note ? visible(owner.note) : `actor ${owner.actor}`);
 
 /// Commands like `paxtor lock` make up their node's name: "lock-db1-5694-ea347e".
-export const isMadeUp = node => /-\d+-[0-9a-f]{6}(@.+)?$/.test(node ?? '');
+/// Six digits are a process id, as in a program's default name on the host "web-1".
+export const isMadeUp = node => /-\d+-(?!\d{6})[0-9a-f]{6}(@.+)?$/.test(node ?? '');
 
 // --- What the cluster says, in plain sentences. A sentence is a list of parts: texts, {key}, {owner}
 // and {node}; dom.js makes elements of them, `spoken` one string.

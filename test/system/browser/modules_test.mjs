@@ -465,9 +465,9 @@ test('each warning about singletons and saved state names its key', () => {
 });
 
 test('a program that does not listen is a node, and no command', () => {
-  const members = ['gateway-1', 'web7-4711', 'lock-db1-5694-ea347e'].map(node => ({node, open: true}));
+  const members = ['gateway-1', 'web-7-471100', 'lock-db1-5694-ea347e'].map(node => ({node, open: true}));
   const shown = rows({members, voters: [], standbys: []}).filter(matters);
-  assert.deepEqual(shown.map(({name}) => name), ['gateway-1', 'web7-4711']);
+  assert.deepEqual(shown.map(({name}) => name), ['gateway-1', 'web-7-471100']);
 });
 
 test('a stalled handler comes before the keys that have waited longer', () => {
