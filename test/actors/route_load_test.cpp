@@ -4,6 +4,12 @@
 #include <future>
 #include <optional>
 
+#include <caf/io/network/default_multiplexer.hpp>
+
+#include <paxtor/subscription.hpp>
+
+#include "net/caf/remoting/broker.hpp"
+#include "net/caf/remoting/wire_broker.hpp"
 #include "test/actors/logged_by.hpp"
 #include "test/actors/route_world.hpp"
 #include "test/actors/tcp_line.hpp"
@@ -33,6 +39,18 @@ void teach(const caf::actor& actor,
   run_in(actor, [&](caf::event_based_actor* self, auto&) {
     self->become(caf::behavior{handlers(self).or_else(puppet(self, "taught"))});
   });
+}
+
+std::size_t held_bytes(site& sender, site& receiver) {
+  auto& broker = dynamic_cast<paxtor::net::wire_broker&>(
+    *caf::actor_cast<caf::abstract_actor*>(paxtor::net::broker_of(sender.system())));
+  const auto bytes = std::make_shared<std::promise<std::size_t>>();
+  auto answer = bytes->get_future();
+  paxtor::net::links_module::of(sender.system())->loop().post([&, bytes] {
+    const auto wire = broker.instance.tbl().lookup_direct(receiver.system().node());
+    bytes->set_value(wire ? broker.held_bytes(*wire) : 0);
+  });
+  return answer.get();
 }
 
 /// The caller does not listen, and has wires to "desk" and "back". "desk" has one to "back".
@@ -311,6 +329,24 @@ TEST_CASE_FIXTURE(distant_members,
       REQUIRE(got == i);
     }
   }
+}
+
+TEST_CASE("routes: a new wire holds its frames until its stalled relay fails") {
+  distant_members all{5min};
+  test::tcp_line door;
+  site far{&all.cluster, "far", true, door.in_front()};
+  door.holds_wire_answers = true;
+  REQUIRE(ask<parcel>(far.named("back"), parcel{"enlist", {}, "worker", far.spawn("worker")}).ok());
+  const auto worker = ask<caf::actor>(all.caller.named("back"), caf::get_atom_v, "worker").value;
+  REQUIRE(answers(worker));
+  all.line.is_stalled = true;
+  door.holds_wire_answers = false;
+  caf::anon_send(all.caller.named("far"), 1.0, 2.0);
+  CHECK(eventually([&] { return held_bytes(all.caller, far) > 0; }));
+  all.line.reset();
+  all.line.is_stalled = false;
+  CHECK(answers(worker));
+  CHECK(held_bytes(all.caller, far) == 0);
 }
 
 } // namespace route_load_test

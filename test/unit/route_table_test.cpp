@@ -6,6 +6,7 @@
 
 #include "libpaxtor/session/wire/idle_sweep.hpp"
 #include "libpaxtor/session/wire/wire_rules.hpp"
+#include "libpaxtor/session/wire/wire_waits.hpp"
 
 namespace route_table_test {
 
@@ -193,6 +194,36 @@ TEST_CASE("wires: a spared wire needs a new link and a sign of life within the p
   CHECK(peer_patience(20'000'000) == std::chrono::seconds{20});
   CHECK(peer_patience(0) == std::chrono::seconds{2});
   CHECK(peer_patience(~std::uint64_t{0}) == std::chrono::minutes{10});
+}
+
+TEST_CASE("wires: a barrier counts once if it arrives and its relay fails") {
+  for (const bool is_named : {true, false}) {
+    wire_barriers barriers;
+    barriers.on_sent(first, 5);
+    barriers.on_sent(second, 6);
+    barriers.on_arrived(4); // Of an earlier wire.
+    barriers.on_relay_lost(first);
+    barriers.on_arrived(is_named ? 5 : 0);
+    barriers.on_relay_lost(first);
+    CHECK(barriers.hold_frames());
+    auto failing = barriers;
+    failing.on_relay_lost(second);
+    CHECK_FALSE(failing.hold_frames());
+    barriers.on_arrived(is_named ? 6 : 0);
+    CHECK_FALSE(barriers.hold_frames());
+  }
+}
+
+TEST_CASE("wires: a node that leaves needs the answer to its last probe on each wire") {
+  last_probes probes{{{first, 5}, {second, 6}}};
+  probes.on_wire_lost(owner);
+  CHECK_FALSE(probes.has_loss());
+  probes.on_wire_lost(first);
+  probes.on_confirmed(second, 4);
+  CHECK_FALSE(probes.is_over());
+  probes.on_confirmed(second, 6);
+  CHECK(probes.is_over());
+  CHECK(probes.has_loss());
 }
 
 TEST_CASE("idle sweep: a key goes when it was idle twice, with no use in between") {

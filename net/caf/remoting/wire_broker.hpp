@@ -20,6 +20,7 @@
 
 #include "libpaxtor/session/wire/idle_sweep.hpp"
 #include "libpaxtor/session/wire/route_table.hpp"
+#include "libpaxtor/session/wire/wire_waits.hpp"
 #include "net/caf/remoting/bridged_broker.hpp"
 #include "net/caf/remoting/hidden_actors.hpp"
 #include "net/caf/remoting/modules.hpp"
@@ -67,6 +68,9 @@ public:
     return progress_.load(std::memory_order_relaxed);
   }
 
+  /// The bytes that wait behind the wire's barriers. They are not in its buffer yet.
+  [[nodiscard]] std::size_t held_bytes(caf::io::connection_handle connection);
+
   /// Adds the handles of a message that was just written.
   void pass_handles(const caf::message& content, const written_handles& written,
                     passed_handles& handles);
@@ -85,9 +89,8 @@ protected:
     /// The peer's id in the cluster.
     std::uint64_t node = 0;
     linked_member member{};
-    /// While barriers are on their way through these relays, frames wait in `held`.
-    std::set<session::node_key> relays{};
-    std::size_t open_barriers = 0;
+    /// While these are on their way, frames wait in `held`.
+    session::wire_barriers barriers{};
     int sweeps_waited = 0;
     byte_buffer held{};
   };
@@ -157,8 +160,7 @@ private:
 
   struct open_flush {
     flush_order order;
-    session::route_table::marks awaited;
-    bool has_loss = false;
+    session::last_probes probes;
   };
 
   /// The exit reason of a proxy that has lost its last way.
@@ -197,13 +199,12 @@ private:
                  const caf::error& reason);
   [[nodiscard]] byte_buffer notice_bytes(const session::node_key& goal, const route_notice& notice);
   void send_notice(peer_wire* wire, const session::node_key& goal, const route_notice& notice);
+  /// Does nothing while a barrier is open.
   void send_held_frames(peer_wire& wire);
-  /// The relay has lost its way to the wire's peer, and perhaps the barrier.
   void give_up_barrier(peer_wire& wire, const session::node_key& relay);
   session::route_table::marks send_probes();
   void begin_flush(const flush_order& order);
-  /// nullopt: the peer's wire has ended.
-  void advance_flushes(const session::node_key& peer, std::optional<std::uint64_t> confirmed);
+  void end_flushes();
   void sweep_peers();
   void invite(const session::node_key& node);
   void sweep();

@@ -50,7 +50,7 @@ struct route_notice {
     release = 1,     ///< The sender gives `offers` back.
     invitation = 2,  ///< It asks for a wire to `node` at `endpoint`. Empty: it does not listen.
     barrier = 3,     ///< It has a direct wire now, and this is its last message through a relay.
-    barrier_ack = 4, ///< The barrier has arrived.
+    barrier_ack = 4, ///< The barrier has arrived. Since 0.7.0 both have its serial in `offers`.
     lent = 5,        ///< Its program has given the actors in `offers` to a client.
   };
 

@@ -32,9 +32,9 @@ void wire_broker::learned_new_node_directly(const caf::node_id& node, bool /*was
   // Messages on the new wire must not overtake those that are still with a relay.
   for (const auto& relay : routes_.on_link_up(peer)) {
     if (auto* by = wire_to(relay); by != nullptr && wire.reads_offers) {
-      send_notice(by, peer, {route_notice::kind::barrier});
-      ++wire.open_barriers;
-      wire.relays.insert(relay);
+      const auto serial = ++last_serial_;
+      send_notice(by, peer, {route_notice::kind::barrier, {{{}, {}, serial}}});
+      wire.barriers.on_sent(relay, serial);
     }
   }
   carry_out(no_way_left());
@@ -46,7 +46,9 @@ void wire_broker::purge_state(const caf::node_id& node) {
     lost_peers_[peer] = {ended.mapped().node, ended.mapped().member};
   for (auto& [other, wire] : wires_)
     give_up_barrier(wire, peer);
-  advance_flushes(peer, std::nullopt);
+  for (auto& open : flushes_)
+    open.probes.on_wire_lost(peer);
+  end_flushes();
   invited_.erase(peer);
   routes_.on_link_down(peer);
   carry_out(no_way_left());
@@ -59,9 +61,14 @@ auto wire_broker::wire_to(const std::optional<session::node_key>& peer) -> peer_
   return found != wires_.end() && valid(found->second.connection) ? &found->second : nullptr;
 }
 
+std::size_t wire_broker::held_bytes(caf::io::connection_handle connection) {
+  const auto wire = wires_.find(route_key(instance.tbl().lookup_direct(connection)));
+  return wire != wires_.end() ? wire->second.held.size() : 0;
+}
+
 void wire_broker::send_held_frames(peer_wire& wire) {
-  wire.open_barriers = 0;
-  wire.relays.clear();
+  if (wire.barriers.hold_frames() || wire.held.empty())
+    return;
   const auto frames = std::exchange(wire.held, {});
   if (!valid(wire.connection))
     return;
@@ -70,14 +77,16 @@ void wire_broker::send_held_frames(peer_wire& wire) {
 }
 
 void wire_broker::give_up_barrier(peer_wire& wire, const session::node_key& relay) {
-  if (wire.relays.erase(relay) > 0 && --wire.open_barriers == 0)
-    send_held_frames(wire);
+  wire.barriers.on_relay_lost(relay);
+  send_held_frames(wire);
 }
 
 void wire_broker::sweep_peers() {
   for (auto& [peer, wire] : wires_)
-    if (wire.open_barriers > 0 && outlasts_lease(++wire.sweeps_waited, wire.member))
+    if (wire.barriers.hold_frames() && outlasts_lease(++wire.sweeps_waited, wire.member)) {
+      wire.barriers = {};
       send_held_frames(wire);
+    }
   if (lost_peers_.empty())
     return;
   const auto hub = links_module::hub_of(system());
@@ -114,24 +123,15 @@ void wire_broker::begin_flush(const flush_order& order) {
   for (const auto& [peer, lost] : std::exchange(lost_peers_, {}))
     routes_.on_peer_gone(peer);
   carry_out(no_way_left());
-  if (auto awaited = send_probes(); awaited.empty())
-    order.is_confirmed->set_value(true);
-  else
-    flushes_.push_back({order, std::move(awaited)});
+  flushes_.push_back({order, session::last_probes{send_probes()}});
+  end_flushes();
 }
 
-void wire_broker::advance_flushes(const session::node_key& peer,
-                                  std::optional<std::uint64_t> confirmed) {
-  for (auto& [order, awaited, has_loss] : flushes_) {
-    const auto mark = awaited.find(peer);
-    if (mark == awaited.end() || (confirmed && *confirmed < mark->second))
-      continue;
-    awaited.erase(mark);
-    has_loss = has_loss || !confirmed;
-    if (awaited.empty())
-      order.is_confirmed->set_value(!has_loss);
-  }
-  std::erase_if(flushes_, [](const open_flush& open) { return open.awaited.empty(); });
+void wire_broker::end_flushes() {
+  for (const auto& [order, probes] : flushes_)
+    if (probes.is_over())
+      order.is_confirmed->set_value(!probes.has_loss());
+  std::erase_if(flushes_, [](const open_flush& open) { return open.probes.is_over(); });
 }
 
 } // namespace paxtor::net

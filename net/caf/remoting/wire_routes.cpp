@@ -172,7 +172,7 @@ void wire_broker::append_with_offers(peer_wire& wire, frame_header header, std::
                                      const std::vector<session::route_offer>& offers) {
   const auto appendix = write_offers(offers, header);
   header.payload_len = static_cast<std::uint32_t>(payload.size() + appendix.size());
-  auto& buffer = wire.open_barriers > 0 ? wire.held : get_buffer(wire.connection);
+  auto& buffer = wire.barriers.hold_frames() ? wire.held : get_buffer(wire.connection);
   caf::binary_serializer sink{system(), buffer};
   (void)inspects(sink, header);
   append_text(buffer, payload);
@@ -323,7 +323,9 @@ void wire_broker::on_remote_down(const frame_ends& ends, caf::actor_id id,
   const auto way = route_key(ends.hop);
   if ((id & probe_id_mark) != 0 && ends.hop == ends.origin) {
     routes_.on_confirmed(way, id ^ probe_id_mark);
-    advance_flushes(way, id ^ probe_id_mark);
+    for (auto& open : flushes_)
+      open.probes.on_confirmed(way, id ^ probe_id_mark);
+    end_flushes();
   }
   const bool is_unreachable = reason == no_way_left();
   if (auto* direct = is_unreachable ? wire_to(route_key(ends.origin)) : nullptr)
@@ -411,11 +413,13 @@ void wire_broker::on_notice(const frame_ends& ends, std::string_view bytes) {
       // It passes the held frames, because both ends of a new wire may wait.
       if (const auto* back = direct != nullptr ? direct : wire_to(route_key(ends.hop)))
         write_frame(back->connection, notice_header(),
-                    notice_bytes(origin, {route_notice::kind::barrier_ack}));
+                    notice_bytes(origin, {route_notice::kind::barrier_ack, notice.offers}));
       return;
     case route_notice::kind::barrier_ack:
-      if (direct != nullptr && direct->open_barriers > 0 && --direct->open_barriers == 0)
+      if (direct != nullptr) {
+        direct->barriers.on_arrived(notice.offers.empty() ? 0 : notice.offers.front().serial);
         send_held_frames(*direct);
+      }
       return;
     case route_notice::kind::lent:
       for (const auto& offer : notice.offers)
