@@ -62,6 +62,16 @@ struct distant_members {
     REQUIRE(answers(desk.named("back")));
   }
 
+  /// The puppet "owner" on the caller, which holds the lock "key".
+  caf::actor lock_owner() {
+    auto owner = caller.spawn("owner");
+    run_in(owner, [&](caf::event_based_actor* self, auto&) {
+      caller.api().lock(self, "key").then([](const paxtor::grant&) { journal::note("locked"); });
+    });
+    REQUIRE(journal::awaits("locked"));
+    return owner;
+  }
+
   /// An actor that nothing has kept before this call has ended after it.
   void await_sweeps() {
     for (int round = 0; round < 2; ++round) {
@@ -130,11 +140,7 @@ TEST_CASE_FIXTURE(distant_members, "R19: a silence within the ttl ends no handle
 
 TEST_CASE("R19: a ttl after a reset, its actors end unless their node has a lock owner") {
   distant_members all{8s};
-  auto owner = all.caller.spawn("owner");
-  run_in(owner, [&](caf::event_based_actor* self, auto&) {
-    all.caller.api().lock(self, "key").then([](const paxtor::grant&) { journal::note("locked"); });
-  });
-  REQUIRE(journal::awaits("locked"));
+  auto owner = all.lock_owner();
   REQUIRE(ask<parcel>(all.caller.named("back"),
                       parcel{"enlist", {}, "reader", all.caller.spawn("reader")})
             .ok());
@@ -148,11 +154,7 @@ TEST_CASE("R19: a ttl after a reset, its actors end unless their node has a lock
 
 TEST_CASE("R19: an owner outlives a reset, and the log says when it ends with its peer") {
   distant_members all{8s};
-  auto owner = all.caller.spawn("owner");
-  run_in(owner, [&](caf::event_based_actor* self, auto&) {
-    all.caller.api().lock(self, "key").then([](const paxtor::grant&) { journal::note("locked"); });
-  });
-  REQUIRE(journal::awaits("locked"));
+  auto owner = all.lock_owner();
   REQUIRE(
     ask<parcel>(all.caller.named("back"), parcel{"enlist", {}, "owner", std::move(owner)}).ok());
   all.line.reset();
@@ -347,6 +349,101 @@ TEST_CASE("routes: a new wire holds its frames until its stalled relay fails") {
   all.line.is_stalled = false;
   CHECK(answers(worker));
   CHECK(held_bytes(all.caller, far) == 0);
+}
+
+TEST_CASE_FIXTURE(distant_members, "routes: leaving also waits for a message through a relay") {
+  // Neither listens, so they never get a wire of their own.
+  site leaver{&cluster, "leaver", false};
+  REQUIRE(
+    ask<parcel>(caller.named("back"), parcel{"enlist", {}, "reader", caller.spawn("reader")}).ok());
+  const auto reader = ask<caf::actor>(leaver.named("back"), caf::get_atom_v, "reader").value;
+  await_sweeps();
+  REQUIRE(paxtor::net::flush_wires(leaver.system(), std::chrono::steady_clock::now() + patience));
+  line.is_stalled = true;
+  caf::anon_send(reader, 1.0, 2.0);
+  CHECK_FALSE(paxtor::net::flush_wires(leaver.system(), std::chrono::steady_clock::now() + 500ms));
+  line.is_stalled = false;
+}
+
+TEST_CASE("R19: a peer that has a link but no wire is not gone") {
+  distant_members all{8s};
+  auto owner = all.lock_owner();
+  const auto back = all.caller.named("back");
+  REQUIRE(ask<parcel>(back, parcel{"enlist", {}, "owner", std::move(owner)}).ok());
+  all.line.holds_wire_answers = true;
+  all.line.reset();
+  // For the ttl, and the sweeps that would free it.
+  for (int second = 0; second < 12; ++second, std::this_thread::sleep_for(1s))
+    caf::anon_send(back, 1.0, 2.0);
+  CHECK_FALSE(journal::has("owner ended"));
+  all.line.holds_wire_answers = false;
+}
+
+TEST_CASE("routes: a link that a node rejects takes its wire along") {
+  distant_members all{5min};
+  give(all.back->named("back"), "worker", all.back->spawn("worker"));
+  const auto worker = ask<caf::actor>(all.caller.named("back"), caf::get_atom_v, "worker").value;
+  worker->attach_functor([] { journal::note("handle ended"); });
+  // A link that falls silent first would spare its wire.
+  CHECK(eventually([&] {
+    all.line.damages_link_answers = false;
+    (void)answers(all.caller.named("back"));
+    const auto calls_before = all.line.calls.load();
+    all.line.damages_link_answers = true;
+    (void)eventually([&] { return all.line.calls > calls_before || journal::has("handle ended"); });
+    return journal::has("handle ended");
+  }));
+  all.line.damages_link_answers = false;
+}
+
+TEST_CASE("routes: a node whose own call has failed takes the wire of its peer") {
+  test::nodes cluster{1};
+  std::array<test::tcp_line, 2> lines;
+  site left{&cluster, "left", true, lines[0].in_front()};
+  site right{&cluster, "right", true, lines[1].in_front()};
+  // Only the node with the smaller id refuses wires.
+  const bool left_chooses = left.api().status().node_id < right.api().status().node_id;
+  lines[left_chooses ? 1 : 0].refuses_wires = true;
+  CHECK(answers(left_chooses ? left.named("right") : right.named("left")));
+}
+
+TEST_CASE_FIXTURE(distant_members, "R19: a handle outlives a stall in the middle of its burst") {
+  teach(back->named("back"), [](auto*) -> caf::message_handler {
+    return {
+      [](const caf::actor& client, const std::string&) { caf::anon_send(client, parcel{"news"}); }};
+  });
+  const auto receiver = caller.named("back");
+  REQUIRE(answers(receiver));
+  line.wires_stall_at = line.bytes + 150'000;
+  // The thread of the wires waits, and then finds the whole burst.
+  std::promise<void> go_on;
+  paxtor::net::links_module::of(caller.system())
+    ->loop()
+    .post([released = go_on.get_future().share()] { released.wait(); });
+  for (int i = 0; i < 10; ++i)
+    caf::anon_send(receiver, caller.spawn(std::to_string(i)), std::string(30'000, 'x'));
+  go_on.set_value();
+  await_sweeps();
+  line.wires_stall_at = SIZE_MAX;
+  for (int i = 0; i < 10; ++i)
+    REQUIRE(journal::awaits("news reached " + std::to_string(i)));
+}
+
+TEST_CASE_FIXTURE(distant_members, "subscription: a new handle replaces its dead equal") {
+  const auto reader = caller.spawn("reader");
+  paxtor::subscribers readers;
+  const auto subscribe = [&] {
+    REQUIRE(eventually([&] {
+      return ask<parcel>(caller.named("back"), parcel{"enlist", {}, "reader", reader}).ok();
+    }));
+    readers.add(ask<caf::actor>(back->named("back"), caf::get_atom_v, "reader").value);
+  };
+  subscribe();
+  subscribe(); // The list now has no need to tidy up.
+  line.reset();
+  subscribe();
+  readers.publish(parcel{"news"});
+  CHECK(journal::awaits("news reached reader"));
 }
 
 } // namespace route_load_test

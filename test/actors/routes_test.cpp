@@ -9,6 +9,7 @@
 #include <caf/io/basp_broker.hpp>
 #include <openssl/err.h>
 
+#include "net/caf/remoting/bridged_broker.hpp"
 #include "net/caf/remoting/broker.hpp"
 #include "net/caf/remoting/sealed_trailer.hpp"
 #include "test/actors/route_world.hpp"
@@ -285,6 +286,24 @@ TEST_CASE_FIXTURE(with_client, "routes: a client's early frame holds up no other
   REQUIRE(arrives(visitor, {"subscribe", {"port"}, "visitor"}));
   post(back.named("back"), {"reveal", {"visitor"}, "self"});
   CHECK(is_answered("early"));
+}
+
+TEST_CASE_FIXTURE(with_client, "routes: the end of a client's actor waits behind its early frame") {
+  const auto port = client->connect_to(back.named("back"));
+  give(visitor, "port", port);
+  give(back.named("back"), "desk", back.named("desk"));
+  REQUIRE(arrives(back.named("back"), {"known on a wire", {"desk"}}));
+  REQUIRE(arrives(visitor, {"subscribe", {"port"}, "visitor"}));
+  const auto down = monitor_from(back.named("back"), "visitor");
+  caf::actor_addr instance;
+  run_in(back.named("back"), [&](auto* self, auto&) { instance = self->address(); });
+  give(visitor, "instance", guess_handle(*client, instance));
+  // No notice comes, so the frame waits for all of its time.
+  const auto began = std::chrono::steady_clock::now();
+  post(visitor, {"early", {"instance"}}, manner::send);
+  caf::anon_send_exit(visitor, caf::exit_reason::kill);
+  REQUIRE(journal::awaits(down));
+  CHECK((std::chrono::steady_clock::now() - began >= paxtor::net::lent_notice_timeout));
 }
 
 TEST_CASE_FIXTURE(with_client, "routes: replies take the gateway that the client has used last") {

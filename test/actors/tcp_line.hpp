@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// A relay in front of a node. It stalls and resets connections, and loses no byte otherwise.
+/// A relay in front of a node. It stalls, resets or damages connections when a test says so.
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -10,6 +10,7 @@
 
 #include <array>
 #include <atomic>
+#include <cstdint>
 #include <mutex>
 #include <thread>
 #include <vector>
@@ -33,6 +34,7 @@ public:
 
   ~tcp_line() {
     is_stalled = holds_wire_answers = holds_ends = false;
+    wires_stall_at = SIZE_MAX;
     ::shutdown(listener_, SHUT_RDWR);
     acceptor_.join();
     reset();
@@ -63,8 +65,12 @@ public:
   std::atomic<bool> has_held_answer = false;
   std::atomic<bool> holds_ends = false;
   std::atomic<bool> refuses_calls = false;
+  std::atomic<bool> refuses_wires = false;
+  std::atomic<bool> damages_link_answers = false;
   std::atomic<std::size_t> calls = 0;
   std::atomic<std::size_t> bytes = 0;
+  /// Wires stall towards the node when `bytes` has passed this.
+  std::atomic<std::size_t> wires_stall_at = SIZE_MAX;
 
 private:
   static sockaddr_in address_of(std::uint16_t port) {
@@ -98,11 +104,15 @@ private:
       const std::string_view text{buffer.data(), static_cast<std::size_t>(got)};
       if (text.starts_with(paxtor::net::users_preamble))
         is_wire = true;
+      if (is_wire && refuses_wires)
+        break;
       const bool is_welcome = is_answer && is_wire && text.front() == paxtor::net::welcome;
       for (; is_welcome && holds_wire_answers; std::this_thread::sleep_for(2ms))
         has_held_answer = true;
-      while (is_stalled)
+      while (is_stalled || (is_wire && !is_answer && bytes > wires_stall_at))
         std::this_thread::sleep_for(2ms);
+      if (is_answer && !is_wire && damages_link_answers)
+        buffer.fill('\xff');
       bytes += text.size();
       if (::send(to, text.data(), text.size(), MSG_NOSIGNAL) != got)
         break;

@@ -10,6 +10,7 @@
 
 #include <paxtor/adopt.hpp>
 #include <paxtor/config.hpp>
+#include <paxtor/durable.hpp>
 #include <paxtor/singleton_context.hpp>
 
 #include "test/support/processes/durable_counter.hpp"
@@ -70,6 +71,11 @@ void add_types(caf::actor_system_config& config, const std::string& node) {
   // It ignores the exit message of a hand-over.
   add_actor_type(config, "stubborn", [](caf::event_based_actor* self) {
     self->set_exit_handler([](caf::exit_msg&) {});
+    return echo(self);
+  });
+  add_durable_type(config, "slow-starter", [](durable<int>* self) {
+    std::this_thread::sleep_for(std::chrono::seconds{1});
+    ++self->edit();
     return echo(self);
   });
   // It has a request open for ever, and lacks the option for that.

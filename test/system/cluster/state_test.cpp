@@ -185,6 +185,9 @@ TEST_CASE("lock --once: a signal costs the mark if it ends background work, but 
   CHECK(runs_again("mon", with_work));
   CHECK_FALSE(runs_again("tue", with_daemon));
   CHECK(runs_again("wed", with_daemon + with_work));
+  // The command's own session is no daemon's. Only a process that leads no group can open one.
+  CHECK(runs_again("thu", "exec python3 -c 'import os; os.setpgid(0, os.getppid()); os.setsid(); "
+                          "os.system(\"sleep 600 &\")'"));
 }
 
 TEST_CASE("lock --state: the file is saved with the mark, and only after a success") {

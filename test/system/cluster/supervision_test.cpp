@@ -182,6 +182,17 @@ TEST_CASE("supervision: a drain that waits says for what, and names the option")
   CHECK_FALSE(contains(strict.err, "move_timeout"));
 }
 
+TEST_CASE("supervision: why and top show a slow start after its instance has ended") {
+  service cluster;
+  cluster.add_host("risky-1");
+  cluster.start_singletons(1, "slow-starter");
+  REQUIRE(cluster.order({"stop", "n0"}).status == 0);
+  REQUIRE(
+    eventually(in_time, [&] { return contains(cluster.run("why", {"n0"}).out, "its start"); }));
+  CHECK(cluster.run("why", {"n0", "--json"}).json()["slow_requests"][0]["start_ms"] >= 1000);
+  CHECK(contains(cluster.run("top", {"--times", "1", "--every", "100ms"}).out, "its start"));
+}
+
 TEST_CASE("supervision: an operator rebalances, and restarts, moves and stops a singleton") {
   service cluster;
   cluster.add_host("h1");
