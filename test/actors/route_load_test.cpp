@@ -53,6 +53,15 @@ std::size_t held_bytes(site& sender, site& receiver) {
   return answer.get();
 }
 
+/// The sender's thread of the wires waits meanwhile, and then finds all these messages at once.
+void send_as_burst(site& sender, const std::function<void()>& send) {
+  std::promise<void> go_on;
+  auto& loop = paxtor::net::links_module::of(sender.system())->loop();
+  loop.post([released = go_on.get_future().share()] { released.wait(); });
+  send();
+  go_on.set_value();
+}
+
 /// The caller does not listen, and has wires to "desk" and "back". "desk" has one to "back".
 struct distant_members {
   explicit distant_members(std::chrono::milliseconds ttl = 60s) : cluster{1, ttl} {
@@ -224,17 +233,22 @@ TEST_CASE_FIXTURE(distant_members,
 TEST_CASE_FIXTURE(distant_members,
                   "routes: the bytes of a burst grow in proportion to its handles") {
   constexpr std::size_t lists = 32;
-  roster members(1000);
+  // It spreads the lists over many batches. Handles alone would take seconds in a sanitizer.
+  const std::string ballast(40'000, 'x');
+  roster members(50);
   std::ranges::generate(
     members, [&] { return caller.system().spawn([] { return caf::behavior{[](int) {}}; }); });
-  teach(back->named("back"), [](auto*) -> caf::message_handler { return {[](const roster&) {}}; });
-  const auto before = line.bytes.load();
-  const auto list = caf::make_message(members);
+  teach(back->named("back"),
+        [](auto*) -> caf::message_handler { return {[](const roster&, const std::string&) {}}; });
   const auto receiver = caller.named("back");
-  for (std::size_t i = 0; i < lists; ++i)
-    caf::anon_send(receiver, list);
+  REQUIRE(answers(receiver));
+  const auto before = line.bytes.load();
+  send_as_burst(caller, [&] {
+    for (std::size_t i = 0; i < lists; ++i)
+      caf::anon_send(receiver, members, ballast);
+  });
   CHECK(answers(receiver));
-  CHECK(line.bytes - before < 150 * lists * members.size());
+  CHECK(line.bytes - before < lists * (ballast.size() + 150 * members.size()));
   for (const auto& member : members)
     caf::anon_send_exit(member, caf::exit_reason::user_shutdown);
 }
@@ -415,14 +429,10 @@ TEST_CASE_FIXTURE(distant_members, "R19: a handle outlives a stall in the middle
   const auto receiver = caller.named("back");
   REQUIRE(answers(receiver));
   line.wires_stall_at = line.bytes + 150'000;
-  // The thread of the wires waits, and then finds the whole burst.
-  std::promise<void> go_on;
-  paxtor::net::links_module::of(caller.system())
-    ->loop()
-    .post([released = go_on.get_future().share()] { released.wait(); });
-  for (int i = 0; i < 10; ++i)
-    caf::anon_send(receiver, caller.spawn(std::to_string(i)), std::string(30'000, 'x'));
-  go_on.set_value();
+  send_as_burst(caller, [&] {
+    for (int i = 0; i < 10; ++i)
+      caf::anon_send(receiver, caller.spawn(std::to_string(i)), std::string(30'000, 'x'));
+  });
   await_sweeps();
   line.wires_stall_at = SIZE_MAX;
   for (int i = 0; i < 10; ++i)
