@@ -5,6 +5,7 @@
 
 #include <paxtor/durable.hpp>
 
+#include "actors/durable/json_caller.hpp"
 #include "test/actors/nodes.hpp"
 #include "test/actors/puppet.hpp"
 
@@ -63,7 +64,10 @@ caf::behavior sum_with_catch_all(sum_ptr self) {
 
 [[maybe_unused]] const bool types_known = [] {
   more_types().push_back([](caf::actor_system_config& cfg) {
-    paxtor::add_durable_type(cfg, "idiom-sum", sum, {.transactional = true});
+    paxtor::add_durable_type(
+      cfg, "idiom-sum", sum,
+      {.calls = {{"sub", paxtor::json_call<void(paxtor::once, caf::sub_atom)>}},
+       .transactional = true});
     paxtor::add_durable_type(cfg, "catch-all", sum_with_catch_all, {.transactional = true});
   });
   return true;
@@ -113,12 +117,12 @@ TEST_CASE_FIXTURE(sum_stage, "durable idioms: the fallback gets only what no han
   CHECK(failures_of("sum").count == 0);
 }
 
-TEST_CASE_FIXTURE(sum_stage,
-                  "durable idioms: a fallback does not get a durable message's own key") {
-  REQUIRE(run([&](sum_ptr self) {
-    self->send_durably(host.api.name("sum", "idiom-sum"), paxtor::once{"key"}, caf::sub_atom_v);
-  }));
-  CHECK(eventually([&] { return value() == 100; }));
+TEST_CASE_FIXTURE(sum_stage, "durable idioms: a fallback does not get the key that a call names") {
+  using paxtor::actors::json_call_atom;
+  caller->request(target, patience, json_call_atom::value, "sub", "", "key")
+    .receive([](json_call_atom, std::uint32_t, std::uint32_t, const std::string&) {},
+             [](const caf::error& error) { FAIL(paxtor::describe(error)); });
+  CHECK(value() == 100);
 }
 
 TEST_CASE_FIXTURE(sum_stage, "durable idioms: an earlier program's catch-all is only reported") {

@@ -8,8 +8,8 @@
 
 #include <paxtor/subscription.hpp>
 
-#include "net/caf/remoting/broker.hpp"
-#include "net/caf/remoting/wire_broker.hpp"
+#include "net/caf/remoting/modules.hpp"
+#include "net/caf/remoting/wire_flush.hpp"
 #include "test/actors/logged_by.hpp"
 #include "test/actors/route_world.hpp"
 #include "test/actors/tcp_line.hpp"
@@ -39,18 +39,6 @@ void teach(const caf::actor& actor,
   run_in(actor, [&](caf::event_based_actor* self, auto&) {
     self->become(caf::behavior{handlers(self).or_else(puppet(self, "taught"))});
   });
-}
-
-std::size_t held_bytes(site& sender, site& receiver) {
-  auto& broker = dynamic_cast<paxtor::net::wire_broker&>(
-    *caf::actor_cast<caf::abstract_actor*>(paxtor::net::broker_of(sender.system())));
-  const auto bytes = std::make_shared<std::promise<std::size_t>>();
-  auto answer = bytes->get_future();
-  paxtor::net::links_module::of(sender.system())->loop().post([&, bytes] {
-    const auto wire = broker.instance.tbl().lookup_direct(receiver.system().node());
-    bytes->set_value(wire ? broker.held_bytes(*wire) : 0);
-  });
-  return answer.get();
 }
 
 /// The sender's thread of the wires waits meanwhile, and then finds all these messages at once.
@@ -348,7 +336,7 @@ TEST_CASE_FIXTURE(distant_members,
 }
 
 TEST_CASE("routes: a new wire holds its frames until its stalled relay fails") {
-  distant_members all{5min};
+  distant_members all;
   test::tcp_line door;
   site far{&all.cluster, "far", true, door.in_front()};
   door.holds_wire_answers = true;
@@ -358,11 +346,15 @@ TEST_CASE("routes: a new wire holds its frames until its stalled relay fails") {
   all.line.is_stalled = true;
   door.holds_wire_answers = false;
   caf::anon_send(all.caller.named("far"), 1.0, 2.0);
-  CHECK(eventually([&] { return held_bytes(all.caller, far) > 0; }));
+  CHECK(eventually([&] {
+    return static_cast<bool>(wires_of(all.caller).instance.tbl().lookup_direct(worker.node()));
+  }));
+  caf::anon_send(worker, parcel{"held"});
+  all.await_sweeps();
+  CHECK_FALSE(journal::has("held reached worker"));
   all.line.reset();
   all.line.is_stalled = false;
-  CHECK(answers(worker));
-  CHECK(held_bytes(all.caller, far) == 0);
+  CHECK(journal::awaits("held reached worker"));
 }
 
 TEST_CASE_FIXTURE(distant_members, "routes: leaving also waits for a message through a relay") {
@@ -394,7 +386,7 @@ TEST_CASE("R19: a peer that has a link but no wire is not gone") {
 }
 
 TEST_CASE("routes: a link that a node rejects takes its wire along") {
-  distant_members all{5min};
+  distant_members all;
   give(all.back->named("back"), "worker", all.back->spawn("worker"));
   const auto worker = ask<caf::actor>(all.caller.named("back"), caf::get_atom_v, "worker").value;
   worker->attach_functor([] { journal::note("handle ended"); });

@@ -11,8 +11,10 @@
 #include <mutex>
 #include <set>
 
+#include <caf/io/basp_broker.hpp>
 #include <caf/io/middleman.hpp>
 
+#include "net/caf/remoting/broker.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace route_world {
@@ -265,5 +267,10 @@ private:
   paxtor::cluster api_;
   std::vector<caf::actor_addr> spawned_;
 };
+
+inline caf::io::basp_broker& wires_of(site& member) {
+  return dynamic_cast<caf::io::basp_broker&>(
+    *caf::actor_cast<caf::abstract_actor*>(paxtor::net::broker_of(member.system())));
+}
 
 } // namespace route_world

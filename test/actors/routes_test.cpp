@@ -10,7 +10,6 @@
 #include <openssl/err.h>
 
 #include "net/caf/remoting/bridged_broker.hpp"
-#include "net/caf/remoting/broker.hpp"
 #include "net/caf/remoting/sealed_trailer.hpp"
 #include "test/actors/route_world.hpp"
 
@@ -19,11 +18,6 @@ namespace routes_test {
 using namespace route_world;
 using test::eventually;
 using test::patience;
-
-caf::io::basp_broker& wires_of(site& member) {
-  return dynamic_cast<caf::io::basp_broker&>(
-    *caf::actor_cast<caf::abstract_actor*>(paxtor::net::broker_of(member.system())));
-}
 
 std::size_t proxies_on(site& member, const caf::node_id& node) {
   return wires_of(member).proxies().count_proxies(node);

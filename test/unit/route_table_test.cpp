@@ -177,6 +177,19 @@ TEST_CASE_FIXTURE(two_peers, "R19: a probe confirms only what was sent before it
   CHECK(routes.probe().empty());
 }
 
+TEST_CASE_FIXTURE(two_peers, "R19: the answer to an earlier probe confirms no later claim") {
+  routes.on_link_up(owner);
+  routes.on_message_sent(owner);
+  const auto earlier = routes.probe().at(owner);
+  routes.on_offer(first, {remote, by_relay, 1});
+  routes.on_unused(remote);
+  const auto later = routes.probe().at(owner);
+  routes.on_confirmed(owner, earlier);
+  CHECK_FALSE(routes.take_releases().contains(first));
+  routes.on_confirmed(owner, later);
+  CHECK(routes.take_releases().contains(first));
+}
+
 TEST_CASE("wires: of two crossed calls, both nodes keep that of the smaller id") {
   const paxtor::node_id low{1};
   const paxtor::node_id high{2};

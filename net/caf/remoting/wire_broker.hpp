@@ -68,9 +68,6 @@ public:
     return progress_.load(std::memory_order_relaxed);
   }
 
-  /// The bytes that wait behind the wire's barriers. They are not in its buffer yet.
-  [[nodiscard]] std::size_t held_bytes(caf::io::connection_handle connection);
-
   /// Adds the handles of a message that was just written.
   void pass_handles(const caf::message& content, const written_handles& written,
                     passed_handles& handles);

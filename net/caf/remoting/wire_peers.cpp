@@ -61,11 +61,6 @@ auto wire_broker::wire_to(const std::optional<session::node_key>& peer) -> peer_
   return found != wires_.end() && valid(found->second.connection) ? &found->second : nullptr;
 }
 
-std::size_t wire_broker::held_bytes(caf::io::connection_handle connection) {
-  const auto wire = wires_.find(route_key(instance.tbl().lookup_direct(connection)));
-  return wire != wires_.end() ? wire->second.held.size() : 0;
-}
-
 void wire_broker::send_held_frames(peer_wire& wire) {
   if (wire.barriers.hold_frames() || wire.held.empty())
     return;
