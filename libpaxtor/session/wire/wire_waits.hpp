@@ -8,7 +8,6 @@
 #include <map>
 #include <utility>
 
-#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/session/wire/route_table.hpp"
 
 namespace paxtor::session {
@@ -24,12 +23,7 @@ public:
 
   /// 0: release 0.6.0 does not say which barrier has arrived. It may be that of a lost relay, so
   /// only the last such answer proves anything.
-  void on_arrived(std::uint64_t serial) {
-    if (serial != 0)
-      std::erase_if(open_, [serial](const auto& open) { return open.second == serial; });
-    else if (++unnamed_answers_ >= (canary("BARRIER_COUNTS_TWICE") ? open_.size() : sent_))
-      open_.clear();
-  }
+  void on_arrived(std::uint64_t serial);
 
   /// The relay has lost its way to the wire's peer, and perhaps the barrier.
   void on_relay_lost(const node_key& relay) { open_.erase(relay); }
@@ -47,15 +41,8 @@ class last_probes {
 public:
   explicit last_probes(route_table::marks awaited) : awaited_(std::move(awaited)) {}
 
-  void on_confirmed(const node_key& peer, std::uint64_t mark) {
-    if (const auto open = awaited_.find(peer); open != awaited_.end() && mark >= open->second)
-      awaited_.erase(open);
-  }
-
-  void on_wire_lost(const node_key& peer) {
-    if (awaited_.erase(peer) > 0)
-      has_loss_ = true;
-  }
+  void on_confirmed(const node_key& peer, std::uint64_t mark);
+  void on_wire_lost(const node_key& peer);
 
   [[nodiscard]] bool is_over() const { return awaited_.empty(); }
   [[nodiscard]] bool has_loss() const { return has_loss_; }
