@@ -274,10 +274,16 @@ TEST_CASE_FIXTURE(with_client, "routes: a client's early frame holds up no other
   REQUIRE(arrives(back.named("back"), {"known on a wire", {"desk"}}));
   caf::actor_addr instance;
   run_in(back.named("back"), [&](auto* self, auto&) { instance = self->address(); });
+  const auto bystander = client->spawn("bystander");
+  give(visitor, "bystander", bystander);
+  REQUIRE(arrives(visitor, {"enlist", {"port"}, "bystander"}));
+  const auto down = monitor_from(back.named("back"), "bystander");
   give(visitor, "instance", guess_handle(*client, instance));
   // It stands for a handle whose notice is late. Here only the second message leads to that notice.
   post(visitor, {"early", {"instance"}});
   REQUIRE(arrives(visitor, {"subscribe", {"port"}, "visitor"}));
+  caf::anon_send_exit(bystander, caf::exit_reason::kill);
+  REQUIRE(journal::awaits(down));
   post(back.named("back"), {"reveal", {"visitor"}, "self"});
   CHECK(is_answered("early"));
 }

@@ -213,17 +213,22 @@ TEST_CASE_FIXTURE(timed_stage, "slow request: a slow start counts once") {
 TEST_CASE_FIXTURE(timed_stage, "slow request: a postponed function counts as a start") {
   // No host has that type. So the key starts again only to send, without its function.
   const auto nobody = host.api.name("nobody", "no-such-type");
-  const auto sender = host.api.name("sender", "timed");
+  auto& visitor = cluster.add(cluster.client_options("visitor", false));
+  const auto sender = visitor.api.name("sender", "timed");
+  const auto first_token = context_of(sender).token();
+  caf::actor instance;
   REQUIRE(ask(sender, [&](self_ptr actor) {
+            instance = caf::actor{actor};
             auto& durable = dynamic_cast<durable_int&>(*actor);
             durable.edit() = -1;
             durable.send_durably(nobody, 0);
           }).ok());
-  host.api.leave();
+  visitor.api.leave(); // Its handle would keep the singleton wanted.
+  caf::anon_send_exit(instance, caf::exit_reason::user_shutdown);
   const caf::scoped_actor self{*voter.sys};
   REQUIRE(eventually([&] {
     const auto why = wait<paxtor::lock_report>(voter.api.why(self, "sender")).value.singleton;
-    return why && why->state == paxtor::singleton_state::running && why->node == "a";
+    return why && why->state == paxtor::singleton_state::running && why->token > first_token;
   }));
   REQUIRE(ask(voter.api.name("sender", "timed")).ok());
   record_of("sender", &slow_request::start_ms);

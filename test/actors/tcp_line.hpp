@@ -11,7 +11,9 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <mutex>
+#include <span>
 #include <thread>
 #include <vector>
 
@@ -22,7 +24,10 @@ namespace test {
 
 class tcp_line {
 public:
-  tcp_line() {
+  /// Sees the bytes of wires, and may change them.
+  using wire_tap = std::function<void(std::span<char> chunk, bool is_answer)>;
+
+  explicit tcp_line(wire_tap tap = {}) : tap_(std::move(tap)) {
     const auto door = address_of(ports_[0]);
     REQUIRE(::bind(listener_, reinterpret_cast<const sockaddr*>(&door), sizeof door) == 0);
     REQUIRE(::listen(listener_, 64) == 0);
@@ -113,6 +118,8 @@ private:
         std::this_thread::sleep_for(2ms);
       if (is_answer && !is_wire && damages_link_answers)
         buffer.fill('\xff');
+      if (is_wire && tap_)
+        tap_({buffer.data(), text.size()}, is_answer);
       bytes += text.size();
       if (::send(to, text.data(), text.size(), MSG_NOSIGNAL) != got)
         break;
@@ -122,6 +129,7 @@ private:
     ::shutdown(to, SHUT_RDWR);
   }
 
+  wire_tap tap_;
   /// The line's, and the node's.
   std::vector<std::uint16_t> ports_ = free_ports(2);
   int listener_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
