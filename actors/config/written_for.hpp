@@ -23,6 +23,9 @@ struct release_policies {
   /// A raised `handle_buffer` is no limit of a mailbox, and the content of a local message counts
   /// only while memory is short.
   bool mailboxes_follow_memory = true;
+  /// A durable behavior with a catch-all gets no message that has an idempotency key. Some such
+  /// programs work, so only a program that names 0.7 or later has this.
+  bool refuses_catch_all = false;
 };
 
 /// `written_for` is that node option. If it is empty, the version counts that the program has asked

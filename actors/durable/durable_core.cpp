@@ -84,6 +84,7 @@ durable_core::durable_core(durable_actor& self, durable_setup setup,
       reply_patience_(start.reply_patience),
       verifies_saves_(start.verifies_saves || setup_.options->verify_saves),
       app_errors_refuse_(start.app_errors_refuse),
+      refuses_catch_all_(start.refuses_catch_all),
       mistakes_{net::logger{start.node}, instance_->key(), start.type},
       meter_(start.meters->at(start.type)),
       turns_(*this, instance_of(*instance_, *setup_.options, start)),
@@ -121,7 +122,7 @@ caf::behavior durable_core::own_handlers() {
       timer_ms_ = 0;
       settle();
     },
-    [this](catch_all_probe_atom) { probe_for_catch_all(); },
+    [this](catch_all_probe_atom) { report_catch_all(); },
     [this](actors::has_caller_atom) { run_postponed_function(); },
     [this](actors::time_moved_atom) {
       timer_ms_ = 0;
@@ -160,15 +161,14 @@ caf::behavior durable_core::make_behavior() {
   settle_soon(); // An alarm that is overdue runs before the first message.
   if (!postpones_function())
     run_function();
-  request_timer_.on_started(
-    actors::request_timer::moment{instance_->start_began().time_since_epoch()},
-    actors::type_meter::clock::now());
+  end_start(actors::request_timer::moment{instance_->start_began().time_since_epoch()});
   after_message();
   return intercepted_handlers();
 }
 
 void durable_core::run_function() {
   handlers_ = std::exchange(setup_.make_behavior, nullptr)(self_);
+  catch_all_ = catch_all::unknown;
   turns_.on_started(alarm_handlers_.contains({}));
 }
 
@@ -177,9 +177,20 @@ void durable_core::run_postponed_function() {
     return;
   function_due_ms_.reset();
   settle_soon();
+  const auto began = actors::type_meter::clock::now();
   run_function();
+  // The host records only the first part of this start.
+  meter_->record_slow(instance_->key(), "its start", end_start(began));
   // For the timeout of its handlers.
   self_->event_based_actor::become(intercepted_handlers());
+}
+
+actors::request_times durable_core::end_start(actors::request_timer::moment began) {
+  const auto now = actors::type_meter::clock::now();
+  const actors::request_times times{.start = now - began};
+  // A start that is slow by itself has its own record, so no request counts it again.
+  request_timer_.on_started(meter_->is_slow(times) ? now : began, now);
+  return times;
 }
 
 caf::behavior durable_core::intercepted_handlers() {
@@ -205,7 +216,7 @@ void durable_core::after_message() {
 }
 
 void durable_core::quit(caf::error reason) {
-  if (turns_.instance().closing())
+  if (turns_.instance().closing() || catch_all_ == catch_all::probing)
     return;
   exit_reason_ = std::move(reason);
   turns_.close(actors::boot_now(), std::min(reply_patience_, instance_->exit_patience()),

@@ -4,6 +4,13 @@
 #include <future>
 #include <optional>
 
+#include <caf/io/network/default_multiplexer.hpp>
+
+#include <paxtor/subscription.hpp>
+
+#include "net/caf/remoting/modules.hpp"
+#include "net/caf/remoting/wire_flush.hpp"
+#include "net/caf/remoting/wire_frames.hpp"
 #include "test/actors/logged_by.hpp"
 #include "test/actors/route_world.hpp"
 #include "test/actors/tcp_line.hpp"
@@ -35,6 +42,15 @@ void teach(const caf::actor& actor,
   });
 }
 
+/// The sender's thread of the wires waits meanwhile, and then finds all these messages at once.
+void send_as_burst(site& sender, const std::function<void()>& send) {
+  std::promise<void> go_on;
+  auto& loop = paxtor::net::links_module::of(sender.system())->loop();
+  loop.post([released = go_on.get_future().share()] { released.wait(); });
+  send();
+  go_on.set_value();
+}
+
 /// The caller does not listen, and has wires to "desk" and "back". "desk" has one to "back".
 struct distant_members {
   explicit distant_members(std::chrono::milliseconds ttl = 60s) : cluster{1, ttl} {
@@ -42,6 +58,16 @@ struct distant_members {
     REQUIRE(answers(caller.named("desk")));
     REQUIRE(answers(caller.named("back")));
     REQUIRE(answers(desk.named("back")));
+  }
+
+  /// The puppet "owner" on the caller, which holds the lock "key".
+  caf::actor lock_owner() {
+    auto owner = caller.spawn("owner");
+    run_in(owner, [&](caf::event_based_actor* self, auto&) {
+      caller.api().lock(self, "key").then([](const paxtor::grant&) { journal::note("locked"); });
+    });
+    REQUIRE(journal::awaits("locked"));
+    return owner;
   }
 
   /// An actor that nothing has kept before this call has ended after it.
@@ -112,11 +138,7 @@ TEST_CASE_FIXTURE(distant_members, "R19: a silence within the ttl ends no handle
 
 TEST_CASE("R19: a ttl after a reset, its actors end unless their node has a lock owner") {
   distant_members all{8s};
-  auto owner = all.caller.spawn("owner");
-  run_in(owner, [&](caf::event_based_actor* self, auto&) {
-    all.caller.api().lock(self, "key").then([](const paxtor::grant&) { journal::note("locked"); });
-  });
-  REQUIRE(journal::awaits("locked"));
+  auto owner = all.lock_owner();
   REQUIRE(ask<parcel>(all.caller.named("back"),
                       parcel{"enlist", {}, "reader", all.caller.spawn("reader")})
             .ok());
@@ -130,11 +152,7 @@ TEST_CASE("R19: a ttl after a reset, its actors end unless their node has a lock
 
 TEST_CASE("R19: an owner outlives a reset, and the log says when it ends with its peer") {
   distant_members all{8s};
-  auto owner = all.caller.spawn("owner");
-  run_in(owner, [&](caf::event_based_actor* self, auto&) {
-    all.caller.api().lock(self, "key").then([](const paxtor::grant&) { journal::note("locked"); });
-  });
-  REQUIRE(journal::awaits("locked"));
+  auto owner = all.lock_owner();
   REQUIRE(
     ask<parcel>(all.caller.named("back"), parcel{"enlist", {}, "owner", std::move(owner)}).ok());
   all.line.reset();
@@ -204,17 +222,22 @@ TEST_CASE_FIXTURE(distant_members,
 TEST_CASE_FIXTURE(distant_members,
                   "routes: the bytes of a burst grow in proportion to its handles") {
   constexpr std::size_t lists = 32;
-  roster members(1000);
+  // It spreads the lists over many batches. Handles alone would take seconds in a sanitizer.
+  const std::string ballast(40'000, 'x');
+  roster members(50);
   std::ranges::generate(
     members, [&] { return caller.system().spawn([] { return caf::behavior{[](int) {}}; }); });
-  teach(back->named("back"), [](auto*) -> caf::message_handler { return {[](const roster&) {}}; });
-  const auto before = line.bytes.load();
-  const auto list = caf::make_message(members);
+  teach(back->named("back"),
+        [](auto*) -> caf::message_handler { return {[](const roster&, const std::string&) {}}; });
   const auto receiver = caller.named("back");
-  for (std::size_t i = 0; i < lists; ++i)
-    caf::anon_send(receiver, list);
+  REQUIRE(answers(receiver));
+  const auto before = line.bytes.load();
+  send_as_burst(caller, [&] {
+    for (std::size_t i = 0; i < lists; ++i)
+      caf::anon_send(receiver, members, ballast);
+  });
   CHECK(answers(receiver));
-  CHECK(line.bytes - before < 150 * lists * members.size());
+  CHECK(line.bytes - before < lists * (ballast.size() + 150 * members.size()));
   for (const auto& member : members)
     caf::anon_send_exit(member, caf::exit_reason::user_shutdown);
 }
@@ -230,6 +253,29 @@ TEST_CASE_FIXTURE(distant_members, "routes: a message with 120000 handles arrive
   const caf::scoped_actor self{caller.system()};
   CHECK(test::wait<caf::actor>(self->request(caller.named("back"), 5 * patience, members)).value
         == members.back());
+}
+
+TEST_CASE_FIXTURE(distant_members, "routes: release 0.6.0 gets one list of offers in a frame") {
+  using namespace std::string_view_literals;
+  // A header begins with its kind, two zeros, its flags and its length. 0x08 is `offer_lists`.
+  test::tcp_line older{[](std::span<char> chunk, bool is_answer) {
+    const std::string_view text{chunk.data(), chunk.size()};
+    if (const auto handshake = text.find("\0\0\0\x88"sv); is_answer && handshake <= 1)
+      chunk[handshake + 3] = '\x80';
+    for (const auto header : {"\2\0\0\x88\0"sv, "\2\0\0\xc8\0"sv})
+      if (!is_answer && text.find(header) != std::string_view::npos)
+        journal::note("several lists");
+  }};
+  site old{&cluster, "old", true, older.in_front()};
+  teach(old.named("old"), [](auto*) -> caf::message_handler {
+    return {[](const roster& members) { return members.back(); }};
+  });
+  roster members(paxtor::net::max_offers_per_list, caller.spawn("member"));
+  members.push_back(caller.spawn("last"));
+  const caf::scoped_actor self{caller.system()};
+  CHECK(test::wait<caf::actor>(self->request(caller.named("old"), 5 * patience, members)).value
+        == members.back());
+  CHECK_FALSE(journal::has("several lists"));
 }
 #endif
 
@@ -311,6 +357,119 @@ TEST_CASE_FIXTURE(distant_members,
       REQUIRE(got == i);
     }
   }
+}
+
+TEST_CASE("routes: a new wire holds its frames until its stalled relay fails") {
+  distant_members all;
+  test::tcp_line door;
+  site far{&all.cluster, "far", true, door.in_front()};
+  door.holds_wire_answers = true;
+  REQUIRE(ask<parcel>(far.named("back"), parcel{"enlist", {}, "worker", far.spawn("worker")}).ok());
+  const auto worker = ask<caf::actor>(all.caller.named("back"), caf::get_atom_v, "worker").value;
+  REQUIRE(answers(worker));
+  all.line.is_stalled = true;
+  door.holds_wire_answers = false;
+  caf::anon_send(all.caller.named("far"), 1.0, 2.0);
+  CHECK(eventually([&] {
+    return static_cast<bool>(wires_of(all.caller).instance.tbl().lookup_direct(worker.node()));
+  }));
+  caf::anon_send(worker, parcel{"held"});
+  all.await_sweeps();
+  CHECK_FALSE(journal::has("held reached worker"));
+  all.line.reset();
+  all.line.is_stalled = false;
+  CHECK(journal::awaits("held reached worker"));
+}
+
+TEST_CASE_FIXTURE(distant_members, "routes: leaving also waits for a message through a relay") {
+  // Neither listens, so they never get a wire of their own.
+  site leaver{&cluster, "leaver", false};
+  REQUIRE(
+    ask<parcel>(caller.named("back"), parcel{"enlist", {}, "reader", caller.spawn("reader")}).ok());
+  const auto reader = ask<caf::actor>(leaver.named("back"), caf::get_atom_v, "reader").value;
+  await_sweeps();
+  REQUIRE(paxtor::net::flush_wires(leaver.system(), std::chrono::steady_clock::now() + patience));
+  line.is_stalled = true;
+  caf::anon_send(reader, 1.0, 2.0);
+  CHECK_FALSE(paxtor::net::flush_wires(leaver.system(), std::chrono::steady_clock::now() + 500ms));
+  line.is_stalled = false;
+}
+
+TEST_CASE("R19: a peer that has a link but no wire is not gone") {
+  distant_members all{8s};
+  auto owner = all.lock_owner();
+  const auto back = all.caller.named("back");
+  REQUIRE(ask<parcel>(back, parcel{"enlist", {}, "owner", std::move(owner)}).ok());
+  all.line.holds_wire_answers = true;
+  all.line.reset();
+  // For the ttl, and the sweeps that would free it.
+  for (int second = 0; second < 12; ++second, std::this_thread::sleep_for(1s))
+    caf::anon_send(back, 1.0, 2.0);
+  CHECK_FALSE(journal::has("owner ended"));
+  all.line.holds_wire_answers = false;
+}
+
+TEST_CASE("routes: a link that a node rejects takes its wire along") {
+  distant_members all;
+  give(all.back->named("back"), "worker", all.back->spawn("worker"));
+  const auto worker = ask<caf::actor>(all.caller.named("back"), caf::get_atom_v, "worker").value;
+  worker->attach_functor([] { journal::note("handle ended"); });
+  // A link that falls silent first would spare its wire.
+  CHECK(eventually([&] {
+    all.line.damages_link_answers = false;
+    (void)answers(all.caller.named("back"));
+    const auto calls_before = all.line.calls.load();
+    all.line.damages_link_answers = true;
+    (void)eventually([&] { return all.line.calls > calls_before || journal::has("handle ended"); });
+    return journal::has("handle ended");
+  }));
+  all.line.damages_link_answers = false;
+}
+
+TEST_CASE("routes: a node whose own call has failed takes the wire of its peer") {
+  test::nodes cluster{1};
+  std::array<test::tcp_line, 2> lines;
+  site left{&cluster, "left", true, lines[0].in_front()};
+  site right{&cluster, "right", true, lines[1].in_front()};
+  // Only the node with the smaller id refuses wires.
+  const bool left_chooses = left.api().status().node_id < right.api().status().node_id;
+  lines[left_chooses ? 1 : 0].refuses_wires = true;
+  CHECK(answers(left_chooses ? left.named("right") : right.named("left")));
+}
+
+TEST_CASE_FIXTURE(distant_members, "R19: a handle outlives a stall in the middle of its burst") {
+  teach(back->named("back"), [](auto*) -> caf::message_handler {
+    return {
+      [](const caf::actor& client, const std::string&) { caf::anon_send(client, parcel{"news"}); }};
+  });
+  const auto receiver = caller.named("back");
+  REQUIRE(answers(receiver));
+  line.wires_stall_at = line.bytes + 150'000;
+  send_as_burst(caller, [&] {
+    for (int i = 0; i < 10; ++i)
+      caf::anon_send(receiver, caller.spawn(std::to_string(i)), std::string(30'000, 'x'));
+  });
+  await_sweeps();
+  line.wires_stall_at = SIZE_MAX;
+  for (int i = 0; i < 10; ++i)
+    REQUIRE(journal::awaits("news reached " + std::to_string(i)));
+}
+
+TEST_CASE_FIXTURE(distant_members, "subscription: a new handle replaces its dead equal") {
+  const auto reader = caller.spawn("reader");
+  paxtor::subscribers readers;
+  const auto subscribe = [&] {
+    REQUIRE(eventually([&] {
+      return ask<parcel>(caller.named("back"), parcel{"enlist", {}, "reader", reader}).ok();
+    }));
+    readers.add(ask<caf::actor>(back->named("back"), caf::get_atom_v, "reader").value);
+  };
+  subscribe();
+  subscribe(); // The list now has no need to tidy up.
+  line.reset();
+  subscribe();
+  readers.publish(parcel{"news"});
+  CHECK(journal::awaits("news reached reader"));
 }
 
 } // namespace route_load_test

@@ -9,7 +9,7 @@
 #include <caf/io/basp_broker.hpp>
 #include <openssl/err.h>
 
-#include "net/caf/remoting/broker.hpp"
+#include "net/caf/remoting/bridged_broker.hpp"
 #include "net/caf/remoting/sealed_trailer.hpp"
 #include "test/actors/route_world.hpp"
 
@@ -18,11 +18,6 @@ namespace routes_test {
 using namespace route_world;
 using test::eventually;
 using test::patience;
-
-caf::io::basp_broker& wires_of(site& member) {
-  return dynamic_cast<caf::io::basp_broker&>(
-    *caf::actor_cast<caf::abstract_actor*>(paxtor::net::broker_of(member.system())));
-}
 
 std::size_t proxies_on(site& member, const caf::node_id& node) {
   return wires_of(member).proxies().count_proxies(node);
@@ -279,12 +274,36 @@ TEST_CASE_FIXTURE(with_client, "routes: a client's early frame holds up no other
   REQUIRE(arrives(back.named("back"), {"known on a wire", {"desk"}}));
   caf::actor_addr instance;
   run_in(back.named("back"), [&](auto* self, auto&) { instance = self->address(); });
+  const auto bystander = client->spawn("bystander");
+  give(visitor, "bystander", bystander);
+  REQUIRE(arrives(visitor, {"enlist", {"port"}, "bystander"}));
+  const auto down = monitor_from(back.named("back"), "bystander");
   give(visitor, "instance", guess_handle(*client, instance));
   // It stands for a handle whose notice is late. Here only the second message leads to that notice.
   post(visitor, {"early", {"instance"}});
   REQUIRE(arrives(visitor, {"subscribe", {"port"}, "visitor"}));
+  caf::anon_send_exit(bystander, caf::exit_reason::kill);
+  REQUIRE(journal::awaits(down));
   post(back.named("back"), {"reveal", {"visitor"}, "self"});
   CHECK(is_answered("early"));
+}
+
+TEST_CASE_FIXTURE(with_client, "routes: the end of a client's actor waits behind its early frame") {
+  const auto port = client->connect_to(back.named("back"));
+  give(visitor, "port", port);
+  give(back.named("back"), "desk", back.named("desk"));
+  REQUIRE(arrives(back.named("back"), {"known on a wire", {"desk"}}));
+  REQUIRE(arrives(visitor, {"subscribe", {"port"}, "visitor"}));
+  const auto down = monitor_from(back.named("back"), "visitor");
+  caf::actor_addr instance;
+  run_in(back.named("back"), [&](auto* self, auto&) { instance = self->address(); });
+  give(visitor, "instance", guess_handle(*client, instance));
+  // No notice comes, so the frame waits for all of its time.
+  const auto began = std::chrono::steady_clock::now();
+  post(visitor, {"early", {"instance"}}, manner::send);
+  caf::anon_send_exit(visitor, caf::exit_reason::kill);
+  REQUIRE(journal::awaits(down));
+  CHECK((std::chrono::steady_clock::now() - began >= paxtor::net::lent_notice_timeout));
 }
 
 TEST_CASE_FIXTURE(with_client, "routes: replies take the gateway that the client has used last") {

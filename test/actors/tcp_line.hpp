@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// A relay in front of a node. It stalls and resets connections, and loses no byte otherwise.
+/// A relay in front of a node. It stalls, resets or damages connections when a test says so.
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -10,7 +10,10 @@
 
 #include <array>
 #include <atomic>
+#include <cstdint>
+#include <functional>
 #include <mutex>
+#include <span>
 #include <thread>
 #include <vector>
 
@@ -21,7 +24,10 @@ namespace test {
 
 class tcp_line {
 public:
-  tcp_line() {
+  /// Sees the bytes of wires, and may change them.
+  using wire_tap = std::function<void(std::span<char> chunk, bool is_answer)>;
+
+  explicit tcp_line(wire_tap tap = {}) : tap_(std::move(tap)) {
     const auto door = address_of(ports_[0]);
     REQUIRE(::bind(listener_, reinterpret_cast<const sockaddr*>(&door), sizeof door) == 0);
     REQUIRE(::listen(listener_, 64) == 0);
@@ -33,6 +39,7 @@ public:
 
   ~tcp_line() {
     is_stalled = holds_wire_answers = holds_ends = false;
+    wires_stall_at = SIZE_MAX;
     ::shutdown(listener_, SHUT_RDWR);
     acceptor_.join();
     reset();
@@ -63,8 +70,12 @@ public:
   std::atomic<bool> has_held_answer = false;
   std::atomic<bool> holds_ends = false;
   std::atomic<bool> refuses_calls = false;
+  std::atomic<bool> refuses_wires = false;
+  std::atomic<bool> damages_link_answers = false;
   std::atomic<std::size_t> calls = 0;
   std::atomic<std::size_t> bytes = 0;
+  /// Wires stall towards the node when `bytes` has passed this.
+  std::atomic<std::size_t> wires_stall_at = SIZE_MAX;
 
 private:
   static sockaddr_in address_of(std::uint16_t port) {
@@ -98,11 +109,17 @@ private:
       const std::string_view text{buffer.data(), static_cast<std::size_t>(got)};
       if (text.starts_with(paxtor::net::users_preamble))
         is_wire = true;
+      if (is_wire && refuses_wires)
+        break;
       const bool is_welcome = is_answer && is_wire && text.front() == paxtor::net::welcome;
       for (; is_welcome && holds_wire_answers; std::this_thread::sleep_for(2ms))
         has_held_answer = true;
-      while (is_stalled)
+      while (is_stalled || (is_wire && !is_answer && bytes > wires_stall_at))
         std::this_thread::sleep_for(2ms);
+      if (is_answer && !is_wire && damages_link_answers)
+        buffer.fill('\xff');
+      if (is_wire && tap_)
+        tap_({buffer.data(), text.size()}, is_answer);
       bytes += text.size();
       if (::send(to, text.data(), text.size(), MSG_NOSIGNAL) != got)
         break;
@@ -112,6 +129,7 @@ private:
     ::shutdown(to, SHUT_RDWR);
   }
 
+  wire_tap tap_;
   /// The line's, and the node's.
   std::vector<std::uint16_t> ports_ = free_ports(2);
   int listener_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);

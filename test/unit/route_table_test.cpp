@@ -6,6 +6,7 @@
 
 #include "libpaxtor/session/wire/idle_sweep.hpp"
 #include "libpaxtor/session/wire/wire_rules.hpp"
+#include "libpaxtor/session/wire/wire_waits.hpp"
 
 namespace route_table_test {
 
@@ -176,6 +177,19 @@ TEST_CASE_FIXTURE(two_peers, "R19: a probe confirms only what was sent before it
   CHECK(routes.probe().empty());
 }
 
+TEST_CASE_FIXTURE(two_peers, "R19: the answer to an earlier probe confirms no later claim") {
+  routes.on_link_up(owner);
+  routes.on_message_sent(owner);
+  const auto earlier = routes.probe().at(owner);
+  routes.on_offer(first, {remote, by_relay, 1});
+  routes.on_unused(remote);
+  const auto later = routes.probe().at(owner);
+  routes.on_confirmed(owner, earlier);
+  CHECK_FALSE(routes.take_releases().contains(first));
+  routes.on_confirmed(owner, later);
+  CHECK(routes.take_releases().contains(first));
+}
+
 TEST_CASE("wires: of two crossed calls, both nodes keep that of the smaller id") {
   const paxtor::node_id low{1};
   const paxtor::node_id high{2};
@@ -193,6 +207,36 @@ TEST_CASE("wires: a spared wire needs a new link and a sign of life within the p
   CHECK(peer_patience(20'000'000) == std::chrono::seconds{20});
   CHECK(peer_patience(0) == std::chrono::seconds{2});
   CHECK(peer_patience(~std::uint64_t{0}) == std::chrono::minutes{10});
+}
+
+TEST_CASE("wires: a barrier counts once if it arrives and its relay fails") {
+  for (const bool is_named : {true, false}) {
+    wire_barriers barriers;
+    barriers.on_sent(first, 5);
+    barriers.on_sent(second, 6);
+    barriers.on_arrived(4); // Of an earlier wire.
+    barriers.on_relay_lost(first);
+    barriers.on_arrived(is_named ? 5 : 0);
+    barriers.on_relay_lost(first);
+    CHECK(barriers.hold_frames());
+    auto failing = barriers;
+    failing.on_relay_lost(second);
+    CHECK_FALSE(failing.hold_frames());
+    barriers.on_arrived(is_named ? 6 : 0);
+    CHECK_FALSE(barriers.hold_frames());
+  }
+}
+
+TEST_CASE("wires: a node that leaves needs the answer to its last probe on each wire") {
+  last_probes probes{{{first, 5}, {second, 6}}};
+  probes.on_wire_lost(owner);
+  CHECK_FALSE(probes.has_loss());
+  probes.on_wire_lost(first);
+  probes.on_confirmed(second, 4);
+  CHECK_FALSE(probes.is_over());
+  probes.on_confirmed(second, 6);
+  CHECK(probes.is_over());
+  CHECK(probes.has_loss());
 }
 
 TEST_CASE("idle sweep: a key goes when it was idle twice, with no use in between") {
