@@ -373,6 +373,8 @@ TEST_CASE("routes: a new wire holds its frames until its stalled relay fails") {
   CHECK(eventually([&] {
     return static_cast<bool>(wires_of(all.caller).instance.tbl().lookup_direct(worker.node()));
   }));
+  // More than one chunk of the wire's backlog.
+  caf::anon_send(worker, parcel{std::string(1 << 20, 'x')});
   caf::anon_send(worker, parcel{"held"});
   all.await_sweeps();
   CHECK_FALSE(journal::has("held reached worker"));
