@@ -24,7 +24,7 @@ void row_journal::on_read(index last) {
     first_ = last.next();
 }
 
-void row_journal::add(row_position position, edit change) {
+void row_journal::add(row_position position, edit change) { // NOLINT(*-value-param): it is moved
   const auto [entry, is_new] = edits_.try_emplace(std::move(position), std::move(change));
   // One log entry seldom edits a row twice.
   if (!is_new) {

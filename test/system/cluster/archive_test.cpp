@@ -183,8 +183,8 @@ TEST_CASE("archive: a full disk ends the command, and keeps the moments") {
 TEST_CASE("archive: a kept file of format 1 reads as it did, rebuilds a cluster, and goes on") {
   const archived_cluster cluster;
   const auto& file = cluster.file;
-  process unpack{{"tar", "-xJf", PAXTOR_ROOT "/test/compat/data/archive-1.tar.xz", "-C",
-                  cluster.nodes.files.file("")}};
+  const std::string packed = PAXTOR_ROOT "/test/compat/data/archive-1.tar.xz";
+  process unpack{{"tar", "-xJf", packed, "-C", cluster.nodes.files.file("")}};
   REQUIRE(unpack.wait(in_time) == 0);
   cluster.refuses({"moments", "--from", file, "--max-lag", "1s"}, 1, "the latest moment is");
   cluster.refuses({"archive", file}, 64, "--new-cluster");
