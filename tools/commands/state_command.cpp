@@ -365,6 +365,12 @@ int export_named_keys(const state_args& args, std::chrono::milliseconds patience
                                                    "If it is newer, use 'paxtor state erase'"
                                                  : ""),
                     exit_failure};
+    // An undo must not take a healthy namesake along. Elsewhere, scripts rely on --key taking both.
+    if (states.size() > 1 && (args.keys_file || source.time_of_moment()))
+      throw failure{name.text()
+                      + " is the key of both a singleton and a lock: add --singleton or "
+                        "--lock, also to the command that lists the keys",
+                    exit_usage};
     if (&name == &names.front())
       std::cout << first_export_line(source.time_of_moment()) << '\n';
     for (const auto& state : states)

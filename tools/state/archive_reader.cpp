@@ -88,9 +88,43 @@ archived_version archive_reader::version_at(archived_version version, std::uint6
   return version;
 }
 
+bool archive_reader::is_hidden(const archived_version& version) const {
+  return !version.erased()
+         && tables_.cell_in(version, false).content.schema == registry::unfinished_import_schema;
+}
+
+void archive_reader::refuse_hidden_start(const std::string& row_key) {
+  std::uint64_t released = 0;
+  for (auto version = version_at(tables_.state_or_previous(row_key), moments_.last);
+       version.since > moments_.first; version = version_at(version, version.since - 1))
+    if (!is_hidden(version))
+      released = version.since;
+  const auto name = registry::key_of_row(row_key);
+  if (released != 0)
+    throw failure{"the archive begins during an import of " + name.text() + ": give "
+                    + describe_moment(released, moments_.read(released).first_seen)
+                    + " or a later one as --at or --since",
+                  exit_usage};
+  complain("warning: " + name.text() + " is left out, because its import has not finished",
+           exit_ok);
+}
+
 std::optional<stored_state> archive_reader::state_at(const archived_version& newer,
                                                      std::uint64_t moment, bool with_parts) {
-  const auto version = version_at(newer, moment);
+  auto version = version_at(newer, moment);
+  while (is_hidden(version)) {
+    if (version.since <= moments_.first) {
+      refuse_hidden_start(version.key);
+      return std::nullopt;
+    }
+    if (!std::exchange(has_mentioned_import_, true))
+      complain("note: an import had not finished at moment:" + std::to_string(moment)
+                 + ". The keys that it hid, such as " + registry::key_of_row(version.key).text()
+                 + ", are read as they were before it",
+               exit_ok);
+    moment = version.since - 1;
+    version = version_at(version, moment);
+  }
   if (version.erased())
     return std::nullopt;
   const auto kept = tables_.cell_in(version, with_parts);
@@ -111,9 +145,9 @@ std::optional<stored_state> archive_reader::state_at(const archived_version& new
 }
 
 std::optional<stored_state> archive_reader::last_state(archived_version version) {
-  while (version.erased() && version.since > moments_.first)
+  while ((version.erased() || is_hidden(version)) && version.since > moments_.first)
     version = version_at(version, version.since - 1);
-  return state_at(version, version.since, false);
+  return is_hidden(version) ? std::nullopt : state_at(version, version.since, false);
 }
 
 void archive_reader::add_parts(stored_state& state, const std::string& owner, std::uint64_t moment,

@@ -34,13 +34,17 @@ public:
 
   /// Goes back from `version` to the one at `moment`. Before the key's first, that is an erasure.
   [[nodiscard]] archived_version version_at(archived_version version, std::uint64_t moment);
-  /// The same as a state. None: the key had none.
+  /// The same as a state. None: the key had none. While an import hides the key, it has the state
+  /// from before that. If the archive lacks that one, the error names the moment of the release.
   [[nodiscard]] std::optional<stored_state> state_at(const archived_version& newer,
                                                      std::uint64_t moment, bool with_parts);
   /// The last state that the key had, without its parts. None: no moment has one.
   [[nodiscard]] std::optional<stored_state> last_state(archived_version version);
 
 private:
+  [[nodiscard]] bool is_hidden(const archived_version& version) const;
+  /// For a key that is hidden at the oldest moment. It only warns if no later moment is better.
+  void refuse_hidden_start(const std::string& row_key);
   void add_parts(stored_state& state, const std::string& owner, std::uint64_t moment,
                  std::size_t expected_bytes);
 
@@ -50,6 +54,7 @@ private:
   /// The rows of `past_states` up to this id are pruned.
   std::uint64_t pruned_upto_ = 0;
   bool has_checked_states_ = false;
+  bool has_mentioned_import_ = false;
 };
 
 } // namespace paxtor::tools

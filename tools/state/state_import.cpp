@@ -221,6 +221,15 @@ stored_state hidden_form(stored_state state, const std::string& file_id) {
   return state;
 }
 
+/// The tag and the alarm of a hidden state are not its own.
+stored_state without_import_marks(stored_state state) {
+  if (state.schema == registry::unfinished_import_schema) {
+    state.tag.clear();
+    state.alarm.reset();
+  }
+  return state;
+}
+
 /// One step of an import for one key. It fails if the key has another version than `replaces`.
 struct import_step {
   stored_state state;
@@ -236,6 +245,13 @@ import_step release_step(const spooled_state& hidden) {
   return {hidden.state, hidden.replaces, !fits_one_save(hidden.state)};
 }
 
+/// Unlike an operator's erase, it hands no answers to their senders (C17). The import may restore
+/// those senders too, and a message whose effect is undone must not count as answered.
+detail::call bare_erase_call(const stored_state& state, const state_options& options) {
+  const auto erase = detail::erase_state_call(state.kind, key::from(state), options);
+  return detail::make_call(erase.body->request, options.deadline);
+}
+
 /// Returns an answer for each step.
 std::vector<caf::expected<save_report>> save_batch(state_source& target,
                                                    const std::vector<import_step>& steps) {
@@ -249,7 +265,7 @@ std::vector<caf::expected<save_report>> save_batch(state_source& target,
         parts.erase(parts.begin(), std::prev(parts.end()));
       options.page = pages.size();
     } else if (is_erasure(step.state)) {
-      return admin{node.api()}.erase_state(self, step.state.kind, key::from(step.state), options);
+      return detail::call_sender::send(node.api(), self, bare_erase_call(step.state, options));
     }
     for (auto& page = *options.page; page + 1 < pages.size(); ++page) {
       const auto saved =
@@ -416,7 +432,7 @@ import_plan plan_import(state_source& cluster_state, state_spool& spool,
   blocking_keys differing;
   blocking_keys changed;
   const auto add_existing = [&](const spooled_state& wanted, const stored_state& found) {
-    const auto whole = cluster_state.with_all_parts(found).value_or(found);
+    const auto whole = without_import_marks(cluster_state.with_all_parts(found).value_or(found));
     if (has_same_content(wanted.state, whole)) {
       ++plan.unchanged;
     } else if (choice == on_difference::skip) {
@@ -443,7 +459,7 @@ import_plan plan_import(state_source& cluster_state, state_spool& spool,
       ++plan.skipped;
     } else if (found.version == 0 && is_erasure(wanted.state)) {
       ++plan.unchanged;
-    } else if (found.version != 0 && !is_hidden) {
+    } else if (found.version != 0 && (!is_hidden || is_erasure(wanted.state))) {
       add_existing(wanted, found);
     } else {
       ++plan.created;
@@ -467,7 +483,9 @@ import_plan plan_import(state_source& cluster_state, state_spool& spool,
                          exit_failure);
   changed.throw_if_any(
     "the file was edited, and these states have changed since its export",
-    "export them again and repeat the edit, or add --force to lose their changes", exit_failure);
+    "to go back to the file's time and lose their changes, add --force. To keep the changes, "
+    "repeat the edit on a new export of the running cluster",
+    exit_failure);
   progress.step("looking for owners");
   check_no_owners(cluster_state.node(), spool, restarts, cluster_state.patience());
   check_room(counts, plan);

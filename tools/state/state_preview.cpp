@@ -20,8 +20,8 @@ namespace {
 
 constexpr std::size_t max_previewed_keys = 1000;
 constexpr std::size_t max_preview_bytes = std::size_t{16} << 20U;
+/// These two are for each risk, so that many of one kind hide no other.
 constexpr std::size_t max_preview_warnings = 1000;
-/// For each risk, so that many of one kind hide no other.
 constexpr std::size_t max_printed_warnings = 10;
 
 /// By id.
@@ -118,7 +118,7 @@ void change_preview::check_alarms(const stored_state& before, const stored_state
 }
 
 void change_preview::warn(const stored_state& state, const char* risk, const std::string& text) {
-  if (warnings_.size() >= max_preview_warnings)
+  if (++warnings_by_risk_[risk] > max_preview_warnings)
     ++more_warnings_;
   else
     warnings_.push_back(
@@ -139,7 +139,7 @@ void change_preview::print_warnings() const {
   if (left_out > 0)
     complain("warning: " + std::to_string(left_out)
                + " more of these are not shown; --json has the first "
-               + std::to_string(max_preview_warnings),
+               + std::to_string(max_preview_warnings) + " of each risk",
              exit_ok);
 }
 

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -42,6 +43,7 @@ private:
   bool shows_differences_;
   bool replaces_singleton_ = false;
   nlohmann::json warnings_ = nlohmann::json::array();
+  std::map<std::string, std::size_t> warnings_by_risk_;
   std::uint64_t more_warnings_ = 0;
   nlohmann::json differences_ = nlohmann::json::array();
   std::size_t difference_bytes_ = 0;

@@ -226,6 +226,58 @@ TEST_CASE("archive: a typed time gives the moment before it, or names the neares
   CHECK(contains(in_europe("2026-03-29 03:30"), "2026-03-29T01:30:00.000Z is too old"));
 }
 
+TEST_CASE("archive: a key that an import hides is read as it was before") {
+  archived_world w{1, 100s};
+  const auto hide = [&](const std::string& name) {
+    auto cmd = w.cluster->blank_save(name);
+    cmd.schema = paxtor::registry::unfinished_import_schema;
+    cmd.replace = true;
+    cmd.parts["value"] = paxtor::blob{std::string{"\x09"}};
+    w.cluster->commit(cmd);
+  };
+  const marked mark;
+  const auto ask = [&](words args) {
+    args.insert(args.begin(), "state");
+    args.insert(args.end(), {"--from", w.file});
+    return mark.run(args);
+  };
+  // The values are numbers in CBOR. The large part is stored apart from its version.
+  w.cluster->save_parts("a", {{"once:1", std::string(5000, 'x')}});
+  w.save("\x01");
+  const auto before = w.cluster->truth();
+  hide("a");
+  hide("abandoned");
+  w.add_moment();
+  hide("a");
+  w.add_moment(5s);
+  w.save("\x02", 5s);
+  w.writer.reset();
+  {
+    archive_reader reader{w.file};
+    CHECK((states_at(reader, 3) == before));
+  }
+  const auto during = ask({"export", "--at", "moment:3", "--key", "a"});
+  CHECK(contains(during.out, R"("value":1)"));
+  CHECK(contains(during.err, "had not finished at moment:3"));
+  CHECK(ask({"changes", "--until", "moment:3"}).out.empty());
+  const auto versions = ask({"versions", "a"}).out;
+  CHECK(contains(versions, "value: 1 -> 2"));
+  CHECK(versions.rfind("moment:") == 0);
+
+  // Pruning takes the state from before the import.
+  w.restart();
+  for (int second = 0; second < 98; ++second)
+    w.add_moment();
+  REQUIRE(w.find("oldest") == "3");
+  const auto refused = ask({"export", "--at", "oldest"});
+  CHECK(refused.status == 64);
+  CHECK(contains(refused.err, "give moment:4"));
+  const auto released = ask({"export", "--at", "moment:4"});
+  CHECK(released.status == 0);
+  CHECK(contains(released.err, R"("abandoned" is left out)"));
+  CHECK(ask({"export", "--key", "abandoned"}).status == 1);
+}
+
 TEST_CASE("archive: a damaged file is refused, and never misread") {
   archived_world w;
   std::vector<states_by_row> truths;

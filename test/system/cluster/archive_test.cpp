@@ -1,5 +1,6 @@
 // `paxtor state archive` and the commands that read it, with real voters.
 
+#include <chrono>
 #include <csignal>
 #include <cstdint>
 #include <filesystem>
@@ -7,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include <doctest/doctest.h>
@@ -15,6 +17,7 @@
 #include "libpaxtor/base/text.hpp"
 #include "test/system/cluster/kept_nodes.hpp"
 #include "test/system/cluster/sql_reader.hpp"
+#include "tools/state/archive_moments.hpp"
 
 namespace archive_test {
 
@@ -163,6 +166,54 @@ TEST_CASE("archive: undo brings back changed and erased keys, and erases new one
   cluster.refuses({"import", wrong}, 64, "\"erased\"");
   cluster.refuses({"archive", wrong}, 1, "is not an archive");
   cluster.refuses({"list", "--from", wrong, "--at", "1min"}, 1, "is not an archive");
+}
+
+TEST_CASE("archive: an undo takes no lock along that has a singleton's key") {
+  const archived_cluster cluster;
+  const auto& file = cluster.file;
+  cluster.load(cart("k", 1));
+  cluster.add_moment();
+  cluster.load(R"({"kind":"lock","key":"k","value":5})");
+  const auto keys = cluster.nodes.files.write("keys", "k\n");
+  cluster.refuses({"export", "--keys", keys}, 64, "--singleton");
+  CHECK(contains(cluster.must({"export", "--key", "k"}), R"("lock")"));
+  cluster.must({"erase", "k", "--singleton"});
+  cluster.add_moment();
+  CHECK(cluster.must({"changes", "--from", file, "--type", "cart", "--only-keys"}) == "\"k\"\n");
+  cluster.refuses({"export", "--from", file, "--at", "oldest", "--keys", keys}, 64, "--singleton");
+  cluster.refuses({"export", "--from", file, "--at", "oldest", "--key", "k"}, 64, "--singleton");
+  cluster.load(
+    cluster.must({"export", "--from", file, "--at", "oldest", "--keys", keys, "--singleton"}));
+  CHECK(cluster.must({"get", "k", "--singleton"}) == "1\n");
+  CHECK(cluster.must({"get", "k", "--lock"}) == "5\n");
+}
+
+TEST_CASE("archive: a page that has waited for long gets no date") {
+  const archived_cluster cluster;
+  const auto value_at = [&](const std::string& moment) {
+    return cluster.must({"get", "a", "--from", cluster.file, "--at", moment});
+  };
+  cluster.load(cart("a", 1));
+  cluster.add_moment();
+  const auto archive = cluster.start({"archive", cluster.file});
+  cluster.load(cart("a", 2));
+  REQUIRE(eventually([&] { return value_at("latest") == "2\n"; }));
+  // It asks each second. The answer to that query comes while it stands still.
+  for (const auto& [name, voter] : cluster.nodes.running)
+    voter->signal(SIGSTOP);
+  std::this_thread::sleep_for(1500ms);
+  archive->signal(SIGSTOP);
+  for (const auto& [name, voter] : cluster.nodes.running)
+    voter->signal(SIGCONT);
+  cluster.load(cart("a", 3));
+  cluster.load(cart("a", 4));
+  std::this_thread::sleep_for(paxtor::tools::max_moment_distance + 1s);
+  const auto resumed_ms = std::chrono::system_clock::now().time_since_epoch() / 1ms;
+  archive->signal(SIGCONT);
+  REQUIRE(eventually([&] { return value_at("latest") == "4\n"; }));
+  const auto first = sql_reader{cluster.file}(
+    "SELECT min(number) FROM moments WHERE last_seen_ms >= " + std::to_string(resumed_ms));
+  CHECK(value_at("moment:" + first) == "4\n");
 }
 
 TEST_CASE("archive: a full disk ends the command, and keeps the moments") {

@@ -240,6 +240,30 @@ TEST_CASE_FIXTURE(post_office, "messages: one that has run does not run again af
   CHECK(ask("stock")["received"].empty());
 }
 
+TEST_CASE_FIXTURE(post_office, "messages: one whose effect an import erases runs again") {
+  send("shop", "stock", "private");
+  await_errors("only after an add");
+  succeed({"singleton", "stop", "shop"});
+  REQUIRE(eventually(in_time, [&] { return is_stopped("shop"); }));
+  auto undo = succeed({"state", "export", "--key", "shop"});
+  SUBCASE("its sender is unchanged") {}
+  SUBCASE("its sender is restored") {
+    succeed({"state", "erase", "shop"});
+  }
+  SUBCASE("its sender is not in the file") {
+    undo.clear();
+  }
+  undo += R"({"kind":"singleton","key":"stock","type":"mailbox","erased":true})";
+  const scratch files;
+  const auto result =
+    run({"state", "import", files.write("undo", undo), "--overwrite", "--restart"});
+  REQUIRE_MESSAGE(result.status == 0, result.err);
+  CHECK(contains(result.err, R"(forgets 1 durable message from "shop")"));
+  ask("shop", {{"add", 1}});
+  await_state("shop", "outcomes", R"([["private", "answered"]])");
+  CHECK(ask("stock")["received"].dump() == R"(["private"])");
+}
+
 TEST_CASE_FIXTURE(post_office, "messages: a stopped sender is warned of, and stays stopped") {
   send("shop", "stock", "bad 1");
   send("shop", "depot", "bad 2");

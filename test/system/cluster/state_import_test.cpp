@@ -390,6 +390,50 @@ TEST_CASE("state import: it warns of what runs again or is lost, and the history
   CHECK(cluster.run({"history", "k", "--json"}).json()["orders"].size() == 2);
 }
 
+TEST_CASE("state import: many warnings of one risk hide no other") {
+  const import_cluster cluster;
+  const auto file =
+    cluster.files.write("old.jsonl", many_lines(edited(far_alarm, "2999", "2001"))
+                                       + bank_line("z", 1, far_alarm) + job_line("z", "charge"));
+  const auto result =
+    nlohmann::json::parse(cluster.must({"state", "import", file, "--dry-run", "--json"}));
+  REQUIRE(result["warnings"].size() == 1001);
+  CHECK(result["warnings"].back()["risk"] == "runs_again");
+  CHECK(result["more_warnings"] == 2000);
+}
+
+TEST_CASE("state import: an undo without a job that has run is told to use --force") {
+  const import_cluster cluster;
+  REQUIRE(cluster.import(bank_line("k", 1, far_alarm) + job_line("k", "charge")).status == 0);
+  auto undo = cluster.must({"state", "export"});
+  const auto job = undo.find(R"({"kind":"message")");
+  undo.erase(job, undo.find('\n', job) + 1 - job);
+  REQUIRE(cluster.import(bank_line("k", 2), {"--overwrite"}).status == 0);
+  CHECK(contains(cluster.import(undo, {"--overwrite"}).err,
+                 "to go back to the file's time and lose their changes, add --force"));
+  CHECK(cluster.import(undo, {"--overwrite", "--force"}).json().at("warnings").empty());
+  CHECK(cluster.state("k")["value"] == 1);
+}
+
+TEST_CASE("state import: an erasure of a hidden key needs --overwrite, and shows as one") {
+  const auto text = bank_line("first", 1, far_alarm) + many_lines("") + bank_line("last", 1);
+  until_interrupted([&](const import_cluster& cluster) {
+    cluster.interrupt_import(text, [&] { return !cluster.state("first").is_null(); });
+    if (!cluster.state("last").is_null())
+      return false;
+    const std::string erasure = R"({"kind":"singleton","key":"first","type":"bank","erased":true})";
+    CHECK(contains(cluster.import(erasure).err, "add --overwrite"));
+    CHECK(cluster.import(erasure, {"--skip-existing"}).json()["skipped"] == 1);
+    const auto planned = cluster.import(erasure, {"--overwrite", "--dry-run"}).json();
+    CHECK(planned["replaced"] == 1);
+    CHECK(planned["differences"].at(0)["change"] == "erased");
+    CHECK(cluster.is_hidden("first"));
+    CHECK(cluster.import(erasure, {"--overwrite"}).status == 0);
+    CHECK(cluster.state("first").is_null());
+    return true;
+  });
+}
+
 TEST_CASE("state import: a reader gets no hidden state, and all rows at the release") {
   // So many rows do not fit into the state's own row of the store.
   auto text = bank_line("first", 1, std::string{far_alarm} + R"(,"tag":"open")");
@@ -432,6 +476,26 @@ TEST_CASE("state repair: a busy key loses no acknowledged change") {
   CHECK(eventually(in_time, [&] {
     return contains(cluster.must({"history", "k"}), "asked to repair");
   }));
+}
+
+TEST_CASE("state repair: a singleton that ran starts again without a call") {
+  const import_cluster cluster;
+  counter_host host{cluster};
+  host.increment();
+  cluster.must(
+    {"state", "repair", "k", "--filter-timeout=60s", "--", "sed", R"(s/"padding":"/&x/)"});
+  CHECK(eventually(in_time, [&] {
+    return cluster.run({"why", "k", "--json"}).json()["singleton"]["state"] == "running";
+  }));
+}
+
+TEST_CASE("state repair: it saves a row whose schema alone has changed") {
+  const import_cluster cluster;
+  const auto state = edited(bank_line("k", 1), R"("schema":1)", R"("schema":2)");
+  REQUIRE(cluster.import(state + row_line("k", 1)).status == 0);
+  cluster.must(
+    {"state", "repair", "k", "--filter-timeout=60s", "--", "sed", R"(s/"schema":1/"schema":2/)"});
+  CHECK(cluster.run({"state", "get", "k", "--map", "m"}).json()["schema"] == 2);
 }
 
 TEST_CASE("state repair: the key goes on unchanged after a bad filter") {
