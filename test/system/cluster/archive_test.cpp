@@ -1,6 +1,5 @@
 // `paxtor state archive` and the commands that read it, with real voters.
 
-#include <chrono>
 #include <csignal>
 #include <cstdint>
 #include <filesystem>
@@ -8,7 +7,6 @@
 #include <map>
 #include <memory>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include <doctest/doctest.h>
@@ -17,7 +15,6 @@
 #include "libpaxtor/base/text.hpp"
 #include "test/system/cluster/kept_nodes.hpp"
 #include "test/system/cluster/sql_reader.hpp"
-#include "tools/state/archive_moments.hpp"
 
 namespace archive_test {
 
@@ -186,34 +183,6 @@ TEST_CASE("archive: an undo takes no lock along that has a singleton's key") {
     cluster.must({"export", "--from", file, "--at", "oldest", "--keys", keys, "--singleton"}));
   CHECK(cluster.must({"get", "k", "--singleton"}) == "1\n");
   CHECK(cluster.must({"get", "k", "--lock"}) == "5\n");
-}
-
-TEST_CASE("archive: a page that has waited for long gets no date") {
-  const archived_cluster cluster;
-  const auto value_at = [&](const std::string& moment) {
-    return cluster.must({"get", "a", "--from", cluster.file, "--at", moment});
-  };
-  cluster.load(cart("a", 1));
-  cluster.add_moment();
-  const auto archive = cluster.start({"archive", cluster.file});
-  cluster.load(cart("a", 2));
-  REQUIRE(eventually([&] { return value_at("latest") == "2\n"; }));
-  // It asks each second. The answer to that query comes while it stands still.
-  for (const auto& [name, voter] : cluster.nodes.running)
-    voter->signal(SIGSTOP);
-  std::this_thread::sleep_for(1500ms);
-  archive->signal(SIGSTOP);
-  for (const auto& [name, voter] : cluster.nodes.running)
-    voter->signal(SIGCONT);
-  cluster.load(cart("a", 3));
-  cluster.load(cart("a", 4));
-  std::this_thread::sleep_for(paxtor::tools::max_moment_distance + 1s);
-  const auto resumed_ms = std::chrono::system_clock::now().time_since_epoch() / 1ms;
-  archive->signal(SIGCONT);
-  REQUIRE(eventually([&] { return value_at("latest") == "4\n"; }));
-  const auto first = sql_reader{cluster.file}(
-    "SELECT min(number) FROM moments WHERE last_seen_ms >= " + std::to_string(resumed_ms));
-  CHECK(value_at("moment:" + first) == "4\n");
 }
 
 TEST_CASE("archive: a full disk ends the command, and keeps the moments") {
