@@ -165,6 +165,26 @@ TEST_CASE("archive: undo brings back changed and erased keys, and erases new one
   cluster.refuses({"list", "--from", wrong, "--at", "1min"}, 1, "is not an archive");
 }
 
+TEST_CASE("archive: an undo takes no lock along that has a singleton's key") {
+  const archived_cluster cluster;
+  const auto& file = cluster.file;
+  cluster.load(cart("k", 1));
+  cluster.add_moment();
+  cluster.load(R"({"kind":"lock","key":"k","value":5})");
+  const auto keys = cluster.nodes.files.write("keys", "k\n");
+  cluster.refuses({"export", "--keys", keys}, 64, "--singleton");
+  CHECK(contains(cluster.must({"export", "--key", "k"}), R"("lock")"));
+  cluster.must({"erase", "k", "--singleton"});
+  cluster.add_moment();
+  CHECK(cluster.must({"changes", "--from", file, "--type", "cart", "--only-keys"}) == "\"k\"\n");
+  cluster.refuses({"export", "--from", file, "--at", "oldest", "--keys", keys}, 64, "--singleton");
+  cluster.refuses({"export", "--from", file, "--at", "oldest", "--key", "k"}, 64, "--singleton");
+  cluster.load(
+    cluster.must({"export", "--from", file, "--at", "oldest", "--keys", keys, "--singleton"}));
+  CHECK(cluster.must({"get", "k", "--singleton"}) == "1\n");
+  CHECK(cluster.must({"get", "k", "--lock"}) == "5\n");
+}
+
 TEST_CASE("archive: a full disk ends the command, and keeps the moments") {
   const archived_cluster cluster;
   cluster.load(cart("a", 1));
