@@ -174,7 +174,7 @@ def constants(root: Path) -> list[tuple[str, str, int]]:
 
 def check_limits(page: str, root: Path, _: Path) -> Iterator[str]:
     for row in rows(page):
-        if row[-1] in ("Constant", "---"):
+        if len(row) < 3 or row[-1] in ("Constant", "---"):
             continue
         file, _colon, name = row[-1].strip("`").rpartition(":")
         values = {value for path, other, value in constants(root) if other == name and path.endswith(file)}
