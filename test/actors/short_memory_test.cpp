@@ -267,7 +267,7 @@ TEST_CASE_FIXTURE(world, "R21: expired calls leave a handle, and others stay") {
 }
 
 TEST_CASE_FIXTURE(world, "R21: a full link turns long replies into errors, and stays up") {
-  constexpr int count = 300;
+  static constexpr int count = 300;
   const caf::scoped_actor self{*caller.sys};
   const auto busy = started(caller.api.name("busy", "memory-worker"));
   const auto quiet = started(caller.api.name("quiet", "memory-worker"));
@@ -302,7 +302,7 @@ TEST_CASE_FIXTURE(world, "R21: a full link turns long replies into errors, and s
 }
 
 TEST_CASE_FIXTURE(world, "R21: pushes to a slow node are dropped only if memory is short") {
-  constexpr int count = 300;
+  static constexpr int count = 300;
   caf::scoped_actor self{*caller.sys};
   const auto topic = started(caller.api.name("topic", "memory-worker"));
   const auto quiet = started(caller.api.name("quiet", "memory-worker"));
