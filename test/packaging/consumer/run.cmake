@@ -39,8 +39,8 @@ step("install" "${CMAKE_COMMAND}" --install "${BUILD}" ${prefix} --component lib
 
 # The public API and nothing behind it.
 file(GLOB_RECURSE headers RELATIVE "${WORK}/prefix/include" "${WORK}/prefix/include/*")
-list(FILTER headers EXCLUDE REGEX
-     "^paxtor/(detail/(factories|[a-z_]*field[a-z_]*|json_abi|request[a-z_]+|legacy(_status)?)|[a-z_]+)\\.hpp$")
+set(details "factories|[a-z_]*field[a-z_]*|json_abi|request(s|_checks|_timeout)|legacy(_status)?")
+list(FILTER headers EXCLUDE REGEX "^paxtor/(detail/(${details})|[a-z_]+)\\.hpp$")
 if(headers)
   message(FATAL_ERROR "installed, but not public: ${headers}")
 endif()
