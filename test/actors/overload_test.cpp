@@ -16,6 +16,7 @@
 #include "net/caf/remoting/modules.hpp"
 #include "net/caf/runtime/error_marks.hpp"
 #include "net/caf/runtime/mailbox_limit.hpp"
+#include "test/actors/held_handler.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace overload_test {
@@ -45,13 +46,13 @@ PAXTOR_TYPE_NUMBER(overload_test::watched)
 namespace overload_test {
 
 using namespace test;
+using namespace test::held_handler;
 using paxtor::errc;
 
 namespace {
 
 constexpr std::size_t mebibyte = 1 << 20;
 
-std::atomic<bool> is_held = false;
 std::atomic<bool> is_slow = false;
 std::atomic<bool> kept_its_message = true;
 std::mutex ran_mutex;
@@ -66,16 +67,6 @@ std::vector<int> first(int count) {
   std::vector<int> numbers(count);
   std::iota(numbers.begin(), numbers.end(), 0);
   return numbers;
-}
-
-void hold() {
-  is_held = true;
-  is_held.wait(true);
-}
-
-void release() {
-  is_held = false;
-  is_held.notify_all();
 }
 
 caf::behavior helper(caf::event_based_actor* self) {

@@ -14,6 +14,7 @@
 #include "net/caf/remoting/full_link.hpp"
 #include "net/caf/remoting/modules.hpp"
 #include "net/caf/runtime/instance_traffic.hpp"
+#include "test/actors/held_handler.hpp"
 #include "test/actors/logged_by.hpp"
 #include "test/actors/nodes.hpp"
 #include "test/actors/scarce_memory.hpp"
@@ -21,6 +22,7 @@
 namespace short_memory_test {
 
 using namespace test;
+using namespace test::held_handler;
 using paxtor::errc;
 namespace gauge = paxtor::net::memory_gauge;
 
@@ -30,19 +32,8 @@ constexpr int mib = 1 << 20;
 /// Of a typical message. Ten fill a queue of 1 MiB.
 constexpr int size = mib / 10;
 
-std::atomic<bool> is_held = false;
 std::atomic<int> jobs_passed_on = 0;
 std::atomic<int> texts_made = 0;
-
-void hold() {
-  is_held = true;
-  is_held.wait(true);
-}
-
-void release() {
-  is_held = false;
-  is_held.notify_all();
-}
 
 caf::behavior worker(caf::event_based_actor* self) {
   return {
