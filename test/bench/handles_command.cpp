@@ -1,11 +1,13 @@
 /// `paxtor bench handles`: one actor gets the same load through a handle of `spawn` and of `name`.
 
+#include <algorithm>
 #include <atomic>
 #include <cmath>
 #include <cstdint>
 #include <functional>
 #include <iostream>
 #include <limits>
+#include <map>
 #include <memory>
 #include <stdexcept>
 #include <string>
@@ -18,6 +20,7 @@
 #include <caf/io/middleman.hpp>
 #include <caf/scoped_actor.hpp>
 
+#include "net/caf/runtime/idle_workers.hpp"
 #include "test/bench/bench.hpp"
 #include "test/bench/commands.hpp"
 #include "test/bench/place.hpp"
@@ -71,6 +74,8 @@ struct handle_load {
   int one_way;
   /// The numbers in each struct. 0: a request is only an atom.
   std::size_t values;
+  /// If not 0, a request is a string of this size instead.
+  std::size_t text_bytes = 0;
 };
 
 constexpr handle_load handle_loads[] = {
@@ -83,12 +88,15 @@ constexpr handle_load handle_loads[] = {
   {"two processes, requests of 32 KB", true, 8, 0, 4096},
 };
 
+constexpr handle_load large_load{"two processes, requests of 1 MiB", true, 1, 0, 0, 1U << 20U};
+
 caf::behavior reading_counter(caf::event_based_actor* self) {
   const auto count = std::make_shared<std::int64_t>();
   return {
     [count](caf::add_atom) { return ++*count; },
     [count](caf::tick_atom, const sensor_sample&) { ++*count; },
     [count](const sensor_sample&) { return ++*count; },
+    [count](const std::string&) { return ++*count; },
     [self](caf::spawn_atom) { return self->spawn(reading_counter); },
   };
 }
@@ -99,13 +107,32 @@ void add_sample_type([[maybe_unused]] caf::actor_system_config& config) {
 #endif
 }
 
+/// CAF's default for idle workers, and that of `paxtor::load`. The load decides which is faster.
+constexpr const char* idle_settings[] = {"polling", "sleeping"};
+
 /// For the spawned actors. After `paxtor::load`, their messages would pass code of ours too.
 struct config_without_paxtor : caf::actor_system_config {
-  config_without_paxtor() {
+  explicit config_without_paxtor(const std::string& setting) {
     add_sample_type(*this);
     load<caf::io::middleman>();
+    if (setting == "sleeping")
+      net::let_idle_workers_sleep(*this);
   }
 };
+
+struct plain_caf {
+  explicit plain_caf(const std::string& setting) : config(setting) {}
+
+  config_without_paxtor config;
+  caf::actor_system sys{config};
+};
+
+std::map<std::string, plain_caf> plain_caf_by_setting() {
+  std::map<std::string, plain_caf> all;
+  for (const auto* setting : idle_settings)
+    all.emplace(setting, setting);
+  return all;
+}
 
 std::unique_ptr<client> join_with_counter(const std::string& voters, const std::string& type) {
   node_options options;
@@ -131,12 +158,15 @@ T value_or_throw(caf::expected<T> result) {
 
 int host_counters(const std::string& voters) {
   const auto node = join_with_counter(voters, "far");
-  config_without_paxtor config;
-  caf::actor_system sys{config};
-  // CAF keeps each actor that another node has seen.
-  sys.await_actors_before_shutdown(false);
-  const auto port = sys.middleman().publish(sys.spawn(reading_counter), 0, "127.0.0.1");
-  std::cout << nlohmann::json{{"port", value_or_throw(port)}} << std::endl;
+  auto plain = plain_caf_by_setting();
+  nlohmann::json ports;
+  for (auto& [setting, side] : plain) {
+    // CAF keeps each actor that another node has seen.
+    side.sys.await_actors_before_shutdown(false);
+    ports[setting] =
+      value_or_throw(side.sys.middleman().publish(side.sys.spawn(reading_counter), 0, "127.0.0.1"));
+  }
+  std::cout << ports << std::endl;
   std::cin.ignore(std::numeric_limits<std::streamsize>::max());
   return exit_ok;
 }
@@ -190,14 +220,18 @@ struct counter_caller {
 double rate_through(const std::vector<caf::actor>& targets, const handle_load& load,
                     double seconds) {
   const sensor_sample reading{"boiler-7", std::vector<double>(load.values, 20.3)};
+  const auto question = [&] {
+    if (load.text_bytes > 0)
+      return caf::make_message(std::string(load.text_bytes, 'x'));
+    return load.values > 0 ? caf::make_message(reading) : caf::make_message(caf::add_atom_v);
+  };
   message_tally tally;
   std::vector<counter_caller> callers;
   std::vector<caf::actor> actors;
   callers.reserve(targets.size());
   for (const auto& target : targets) {
     callers.push_back(
-      {&tally, target, load.one_way, caf::make_message(caf::tick_atom_v, reading),
-       load.values > 0 ? caf::make_message(reading) : caf::make_message(caf::add_atom_v)});
+      {&tally, target, load.one_way, caf::make_message(caf::tick_atom_v, reading), question()});
     actors.push_back(target.home_system().spawn(
       [caller = &callers.back()](caf::event_based_actor* self) { caller->ask(self, 0); }));
   }
@@ -253,25 +287,37 @@ std::vector<caf::actor> started_counters(caf::actor_system& sys, int count,
   return all;
 }
 
-/// `rate` is called with false for CAF alone. Returns the medians.
+using rate_meter = std::function<double()>;
+
+/// Returns the medians. The ratio is to the setting of `plain` that has the highest one.
 nlohmann::json compare_in_turn(const char* title, const handles_args& args,
-                               const std::function<double(bool)>& rate) {
+                               const std::map<std::string, rate_meter>& plain,
+                               const rate_meter& with_paxtor) {
   if (!args.json)
     std::cerr << "measuring " << title << '\n';
-  samples alone;
   samples ours;
-  samples ratios;
+  std::map<std::string, samples> alone;
+  std::map<std::string, samples> ratios;
   for (int round = 0; round < args.rounds; ++round) {
-    const auto first = rate(false);
-    const auto second = rate(true);
-    alone.add(first);
-    ours.add(second);
-    ratios.add(first > 0 ? second / first : 0);
+    const auto our_rate = with_paxtor();
+    ours.add(our_rate);
+    for (const auto& [setting, meter] : plain) {
+      const auto rate = meter();
+      alone[setting].add(rate);
+      ratios[setting].add(rate > 0 ? our_rate / rate : 0);
+    }
   }
+  std::map<std::string, double> medians;
+  for (auto& [setting, rates] : alone)
+    medians[setting] = rates.percentile(0.5);
+  const auto& [fastest, its_rate] =
+    *std::ranges::max_element(medians, {}, [](const auto& median) { return median.second; });
   return {{"load", title},
-          {"caf_per_s", alone.percentile(0.5)},
+          {"caf_per_s", its_rate},
+          {"caf_setting", fastest},
+          {"caf_per_s_by_setting", medians},
           {"paxtor_per_s", ours.percentile(0.5)},
-          {"ratio", std::round(100 * ratios.percentile(0.5)) / 100}};
+          {"ratio", std::round(100 * ratios[fastest].percentile(0.5)) / 100}};
 }
 
 nlohmann::json measure_handles(const handles_args& args) {
@@ -283,38 +329,49 @@ nlohmann::json measure_handles(const handles_args& args) {
   if (!ready)
     throw std::runtime_error{"the host has not started"};
   const auto node = join_with_counter(voters.voters(), "near");
-  config_without_paxtor config;
-  caf::actor_system sys{config};
-  const auto spawner = value_or_throw(
-    sys.middleman().remote_actor("127.0.0.1", ready->at("port").get<std::uint16_t>()));
-  const auto start = [&](const char* key, int count, bool is_named, bool is_remote) {
-    return started_counters(is_named ? node->system() : sys, count, [&](int i) {
-      if (is_named)
-        return node->api().name(nlohmann::json{key, i}, is_remote ? "far" : "near");
-      if (!is_remote)
-        return sys.spawn(reading_counter);
+  auto plain = plain_caf_by_setting();
+  const auto named = [&](const char* key, int count, bool is_remote) {
+    return started_counters(node->system(), count, [&](int i) {
+      return node->api().name(nlohmann::json{key, i}, is_remote ? "far" : "near");
+    });
+  };
+  const auto spawned = [&](const std::string& setting, int count, bool is_remote) {
+    auto& sys = plain.at(setting).sys;
+    if (!is_remote)
+      return started_counters(sys, count, [&](int) { return sys.spawn(reading_counter); });
+    const auto spawner = value_or_throw(
+      sys.middleman().remote_actor("127.0.0.1", ready->at(setting).get<std::uint16_t>()));
+    return started_counters(sys, count, [&](int) {
       return value_or_throw(await<caf::actor>(sys, handle_patience, [spawner](auto* self) {
         return self->request(spawner, handle_patience, caf::spawn_atom_v);
       }));
     });
   };
+  const auto compare = [&](const handle_load& load) {
+    const auto through = [&](const std::vector<caf::actor>& targets) -> rate_meter {
+      return [&, targets] { return rate_through(targets, load, args.seconds); };
+    };
+    std::map<std::string, rate_meter> meters;
+    for (const auto* setting : idle_settings)
+      meters[setting] = through(spawned(setting, load.callers, load.is_remote));
+    return compare_in_turn(load.title, args, meters,
+                           through(named(load.title, load.callers, load.is_remote)));
+  };
   nlohmann::json result{{"machine", this_machine()}};
-  for (const auto& load : handle_loads) {
-    const auto spawned = start(load.title, load.callers, false, load.is_remote);
-    const auto named = start(load.title, load.callers, true, load.is_remote);
-    result["rows"].push_back(compare_in_turn(load.title, args, [&](bool is_named) {
-      return rate_through(is_named ? named : spawned, load, args.seconds);
-    }));
-  }
+  for (const auto& load : handle_loads)
+    result["rows"].push_back(compare(load));
   const auto heap_bytes = [] {
     const auto heap = mallinfo2();
     return static_cast<std::int64_t>(heap.uordblks + heap.hblkhd);
   };
   for (const bool is_named : {false, true}) {
     const auto before = heap_bytes();
-    const auto idle = start("idle", args.idle, is_named, false);
+    const auto idle =
+      is_named ? named("idle", args.idle, false) : spawned("polling", args.idle, false);
     result["idle_bytes"][is_named ? "name" : "spawn"] = (heap_bytes() - before) / args.idle;
   }
+  // Apart, because scripts may rely on the number and order of the rows.
+  result["large_requests"] = compare(large_load);
   return result;
 }
 
@@ -323,18 +380,22 @@ int run_handles(const handles_args& args) {
     return host_counters(args.host_for);
   const clean_end clean;
   auto result = measure_handles(args);
-  result["rows"].push_back(compare_in_turn("fan-outs of other actors", args, [&](bool is_loaded) {
-    return fan_out_rate(is_loaded, args.seconds);
-  }));
+  // This row measures the setting itself.
+  result["rows"].push_back(
+    compare_in_turn("fan-outs of other actors", args,
+                    {{"polling", [&] { return fan_out_rate(false, args.seconds); }}},
+                    [&] { return fan_out_rate(true, args.seconds); }));
   if (args.json) {
     std::cout << result.dump() << std::endl;
     return exit_ok;
   }
   const auto whole = [](double rate) { return std::to_string(std::llround(rate)); };
-  table out{{"EACH SECOND", ">CAF", ">PAXTOR", ">RATIO"}};
+  table out{{"EACH SECOND", ">CAF", ">PAXTOR", ">RATIO", "CAF'S WORKERS"}};
+  result["rows"].push_back(result["large_requests"]);
   for (const auto& row : result["rows"])
     out.add({row["load"].get<std::string>(), whole(row["caf_per_s"].get<double>()),
-             whole(row["paxtor_per_s"].get<double>()), row["ratio"].dump()});
+             whole(row["paxtor_per_s"].get<double>()), row["ratio"].dump(),
+             row["caf_setting"].get<std::string>()});
   out.print(std::cout);
   std::cout << "An idle actor takes " << result["idle_bytes"]["spawn"] << " bytes, and a singleton "
             << result["idle_bytes"]["name"] << " with its handle. " << this_machine() << std::endl;
@@ -349,7 +410,7 @@ void add_bench_handles(CLI::App& app, command_line& line) {
   sub->add_option("--seconds", args->seconds, "duration of each side in a round")
     ->check(CLI::Range(0.01, 600.0))
     ->capture_default_str();
-  sub->add_option("--rounds", args->rounds, "how often the two sides take turns")
+  sub->add_option("--rounds", args->rounds, "how often the sides take turns")
     ->check(CLI::Range(1, 1000))
     ->capture_default_str();
   sub->add_option("--idle", args->idle, "number of idle actors whose memory is measured")
