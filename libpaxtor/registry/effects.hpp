@@ -159,7 +159,9 @@ struct name_pending {
   /// From level 2 on: the session of its host, if that has ended. A resolve of any of its
   /// singletons then places that one at once.
   session_id ended_host{};
-  void fields(auto& archive) { archive(name, unless_default{ended_host}); }
+  /// R20: as in `answer`. The session may have missed the news of that instance.
+  std::vector<location> leaves{};
+  void fields(auto& archive) { archive(name, unless_default{ended_host}, unless_default{leaves}); }
 };
 
 /// Append only.

@@ -502,6 +502,11 @@ void name_user::process_ended() {
     all_.letters.lost(lent.message);
   for (const auto& one : open_.take_if([](const request&) { return true; }))
     all_.letters.sender_ended(one.message);
+  // A process that stays for the last checks keeps its links, so it must fail the requests that
+  // wait for these calls.
+  for (auto& [message, open] : calls_)
+    if (open.on_ended && all_.calm)
+      home_.later(0us, std::exchange(open.on_ended, {}));
 }
 
 } // namespace paxtor::sim

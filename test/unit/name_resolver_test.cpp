@@ -744,6 +744,25 @@ TEST_CASE("R20: a handle asks for a passage once, and again when that has ended"
   CHECK(f.passage_requests == requests);
 }
 
+TEST_CASE("R20: a handle that has missed an instance asks where a sync says that it leaves") {
+  fixture f;
+  f.send();
+  f.give();
+  const auto old = f.asked_for;
+  f.names->let_go(f.x.now, apple, old.grant);
+  auto missed = old;
+  missed.grant = old.grant.next();
+  f.names->leaves(f.x.now, {missed});
+  f.one->of_singleton = true;
+  f.send();
+  f.open_passage(missed.grant);
+  CHECK(f.one->messages == 0);
+  f.names->leaves(f.x.now, {missed});
+  f.names->leaves(f.x.now, {old});
+  CHECK(f.one->has_passage);
+  CHECK(f.passage_requests == 1);
+}
+
 TEST_CASE("R20: a second handle of a name asks too, and passes only to an actor of its type") {
   fixture f;
   f.send();

@@ -111,4 +111,18 @@ TEST_CASE("a damaged image is refused, or has only singletons that can leave the
   CHECK(taken > 0);
 }
 
+TEST_CASE("R20: a sync says where a singleton is handed over, until it has ended there") {
+  cluster_world w{2};
+  w.run("a");
+  const auto old = w.told_of<name_located>(w.caller).back().where;
+  const auto leaves = [&w] {
+    const auto sync = w.reg.sync(w.caller, {}).value_or(effects_for{});
+    return std::get<name_pending>(sync.effects.at(0)).leaves;
+  };
+  w.drain(old.node_name);
+  CHECK((leaves() == std::vector{old}));
+  w.quit("a");
+  CHECK(leaves().empty());
+}
+
 } // namespace registry_lifecycle_test

@@ -270,8 +270,9 @@ std::optional<effects_for> machine::sync(session_id session, index watermark) co
     if (records.can_be_told(what->second))
       result.effects.emplace_back(name_located{records.where(what->first, what->second)});
     else
-      result.effects.emplace_back(
-        name_pending{what->first, impl_->singletons.ended_host_of(what->second)});
+      result.effects.emplace_back(name_pending{what->first,
+                                               impl_->singletons.ended_host_of(what->second),
+                                               records.leaves(what->first, what->second)});
   }
   return result;
 }

@@ -49,6 +49,12 @@ bool names::can_be_told(const singleton& record) const {
   return record.as<lifecycle::running>() != nullptr && host_of(record) != nullptr;
 }
 
+std::vector<location> names::leaves(const term& name, const singleton& record) const {
+  if (!record.actor().valid() || host_of(record) == nullptr)
+    return {};
+  return {where(name, record)};
+}
+
 location names::where(const term& name, const singleton& record) const {
   const auto* host = host_of(record);
   PAXTOR_CHECK("I13", host != nullptr);

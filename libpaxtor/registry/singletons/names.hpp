@@ -70,6 +70,8 @@ public:
   [[nodiscard]] bool can_be_told(const singleton& record) const;
   /// REQUIRES: `host_of` is not null.
   [[nodiscard]] location where(const term& name, const singleton& record) const;
+  /// R20: where it still runs, if anywhere. REQUIRES: not `can_be_told`.
+  [[nodiscard]] std::vector<location> leaves(const term& name, const singleton& record) const;
   [[nodiscard]] host_needs needs_of(name_it entry) const;
   [[nodiscard]] singleton_report report_of(const term& name, const singleton& record) const;
   /// Sessions that have ended, and of whose singletons some wait for `reap`.

@@ -176,8 +176,8 @@ void singleton_table::locate(const session& from, const resolve& cmd, answer& re
                         && names_.host_of(record) != nullptr;
   if (reply.code == status::located || will_run)
     reply.where.push_back(names_.where(cmd.name, record));
-  else if (record.actor().valid() && names_.host_of(record) != nullptr)
-    reply.leaves.push_back(names_.where(cmd.name, record));
+  else
+    reply.leaves = names_.leaves(cmd.name, record);
 }
 
 void singleton_table::repeat(const resolve& cmd, const session& from, answer& reply) const {

@@ -188,7 +188,7 @@ void agent_inbox::carry_out(const registry::effect& what) {
                [&](const registry::name_located& x) { all_.names.located(x.where); },
                [&](const registry::name_gone& x) { all_.names.gone(x); },
                [&](const registry::hand_over& x) { all_.hosted.hand_over(x); },
-               [&](const registry::name_pending& x) { all_.names.on_host_ended(x.ended_host); },
+               [&](const registry::name_pending& x) { all_.names.pending(x); },
              },
              what);
 }

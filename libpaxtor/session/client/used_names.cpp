@@ -376,6 +376,13 @@ void used_names::gone(const registry::name_gone& what) {
     is_nowhere(what.name, *one, what.grant, what.failed, what.reason);
 }
 
+void used_names::pending(const registry::name_pending& what) {
+  on_host_ended(what.ended_host);
+  const auto known = all_.find(what.name);
+  if (known != all_.end() && !what.leaves.empty() && what.leaves.front().grant > known->second.gone)
+    io_.tell(name_leaves{what.leaves.front()});
+}
+
 // -- names on a host that has ended (S5) ----------------------------------------------------------
 
 void used_names::set_messages_wait(const term& name, bool wait) {

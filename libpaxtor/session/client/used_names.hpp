@@ -64,6 +64,7 @@ public:
   void answered(const registry::resolve& was, const registry::answer& what);
   void located(const registry::location& where);
   void gone(const registry::name_gone& what);
+  void pending(const registry::name_pending& what);
   /// S5: singletons of this session wait for `reap`. Ignores an id that is not valid().
   void on_host_ended(session_id host);
   /// `listed`: the names in a sync up to entry `upto`.

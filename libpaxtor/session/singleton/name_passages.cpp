@@ -11,10 +11,14 @@ void name_resolver::leaves(time_point now, const name_leaves& news) {
   const auto known = names_.find(news.where.name);
   if (known == names_.end())
     return;
-  for (auto& held : known->second)
+  for (auto& held : known->second) {
+    // Each sync repeats this news, which must not close a passage.
+    if (held.leaving && !held.leaving->is_past && held.leaving->where.grant >= news.where.grant)
+      continue;
     if ((held.at == step::resolving || held.at == step::suspect) && held.question == 0
         && held.where.grant <= news.where.grant && held.proxy->spec().type == news.where.type)
       on_hand_over(now, held, news.where);
+  }
 }
 
 void name_resolver::on_hand_over(time_point now, use& held, const registry::location& where) {

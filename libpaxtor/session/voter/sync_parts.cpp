@@ -44,7 +44,9 @@ std::size_t weight_of(const registry::hand_over& what) {
 }
 
 std::size_t weight_of(const registry::name_pending& what) {
-  return overhead + what.name.text().size();
+  return what.name.text().size()
+         + (what.leaves.empty() ? overhead
+                                : weight_of(registry::name_located{what.leaves.front()}));
 }
 
 } // namespace
