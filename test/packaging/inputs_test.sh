@@ -33,6 +33,8 @@ voids "$all" append unknown/file
 voids 'quick lint canaries tsan caf1' append actors/node/node.cpp
 voids 'quick lint canaries caf1' append test/system/cluster/lock_test.cpp
 voids 'quick' append docs/start.md
+voids 'quick lint canaries campaign caf1' append test/sim/world.cpp
+voids 'quick lint' append .ci/run
 voids 'quick' append libpaxtor/README.md
 voids 'quick canaries' append test/sim/canaries/canaries.md
 # shellcheck disable=SC2016 # The backquotes are Markdown's.

@@ -20,10 +20,18 @@ fingerprint() {
   # Some tests compare a page with the code. `quick` and `rest` run them, and other builds would find the same.
   local pages=(':!*.md' ':!docs')
   local programs=(':!examples' ':!test/'{bench,compat,docs,packaging,rehearsal,storm,system})
+  # Other folders include the headers of these, but not these files.
+  local simulator=(':!test/sim/'{'*.cpp',seeds.txt})
+  local unit=':!test/unit/*_test.cpp' actors=':!test/actors/*_test.cpp' system=':!test/system/*_test.*'
+  [ "$1" = lint ] || pages+=(':!.ci' ':!.github')
   case $1 in
-    lint | storm | upgrade | shared | arm64) hash_files "${pages[@]}" ;;
-    asan | tsan) hash_files "${pages[@]}" "${programs[@]}" ;;
-    fuzz) hash_files "${pages[@]}" "${programs[@]}" ':!test/'{actors,unit} ;;
+    lint) hash_files "${pages[@]}" ;;
+    storm | shared) hash_files "${pages[@]}" "${simulator[@]}" "$unit" "$actors" "$system" ;;
+    upgrade) hash_files "${pages[@]}" "${simulator[@]}" "$unit" "$actors" ;;
+    arm64) hash_files "${pages[@]}" "${simulator[@]}" "$actors" "$system" ;;
+    asan) hash_files "${pages[@]}" "${programs[@]}" "$unit" ;;
+    tsan) hash_files "${pages[@]}" "${programs[@]}" "${simulator[@]}" "$unit" ;;
+    fuzz) hash_files "${pages[@]}" "${programs[@]}" ':!test/'{actors,sim,unit} ;;
     campaign) hash_files "${pages[@]}" "${programs[@]}" ':!test/'{actors,unit} ':!actors' ':!net/caf' ;;
     canaries) hash_files "${pages[@]}" && hash_files test/sim/canaries ;;
     caf1*) hash_files "${pages[@]}" && commands_of_pages ;;
