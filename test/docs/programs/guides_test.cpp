@@ -15,6 +15,10 @@
 #include <paxtor/durable.hpp>
 #include <paxtor/testing.hpp>
 
+#ifdef CAF_VERSION_MAJOR
+#include <caf/scheduled_actor/flow.hpp>
+#endif
+
 using namespace std::chrono_literals;
 
 struct times {
@@ -40,6 +44,11 @@ std::atomic<bool> has_finished = false;
 caf::behavior scheduler() {
   ++starts;
   return {[](const times& sent) { return sent; }};
+}
+
+caf::behavior meter(caf::event_based_actor* self) {
+  ++starts;
+  return {[self](caf::close_atom) { self->quit(caf::make_error(caf::sec::runtime_error)); }};
 }
 
 caf::behavior batch(caf::event_based_actor* self) {
@@ -104,6 +113,47 @@ caf::behavior payment(paxtor::durable<int>* self) {
   return {[self](int cents) { self->run_job("charge", self->key().text(), cents); }};
 }
 
+/// Saves the error of its last payment. No node hosts its bank.
+caf::behavior payer(paxtor::durable<std::string>* self) {
+  const auto bank = paxtor::cluster::of(self->system()).name("bank", "bank");
+  self->on_answer(
+    "paid", [] {},
+    [self](const caf::error& error) {
+      self->edit() = self->answer_id() + ' ' + to_string(paxtor::code_of(error));
+    });
+  return {
+    [=](const std::string& id, int cents) {
+      self->request_durably({"paid", id, 1h}, bank, cents);
+    },
+    [=](caf::delete_atom, const std::string& id) {
+      self->cancel_request({"paid", id});
+    },
+  };
+}
+
+#ifdef CAF_VERSION_MAJOR
+caf::behavior exporter(caf::event_based_actor* self) {
+  return {
+    [self](caf::get_atom) {
+      return self->make_observable().iota(1).take(1000).to_stream("rows", 10ms, 100);
+    },
+  };
+}
+
+std::atomic<int> rows_in_order = 0;
+
+void store_row(int row) {
+  if (row == rows_in_order + 1)
+    ++rows_in_order;
+}
+
+void row_reader(caf::event_based_actor* self, const caf::actor& handle) {
+  self->mail(caf::get_atom_v).request(handle, 30s).then([self](const caf::stream& rows) {
+    self->observe_as<int>(rows, 500, 100).do_finally([self] { self->quit(); }).for_each(store_row);
+  });
+}
+#endif
+
 using client_ptr = std::shared_ptr<const std::string>;
 
 struct depot {
@@ -114,7 +164,10 @@ struct depot {
   client_ptr client;
 };
 
-void configure(caf::actor_system_config& config, paxtor::node_options& /*options*/) {
+void configure(caf::actor_system_config& config, paxtor::node_options& options) {
+  if (options.name == "n2")
+    options.labels = {"disk=ssd"};
+  paxtor::add_actor_type(config, "meter", meter);
   paxtor::add_actor_type(config, "scheduler", scheduler);
   paxtor::add_actor_type(config, "batch", batch);
   paxtor::add_durable_type(config, "shelf", shelf, {.transactional = true});
@@ -126,6 +179,10 @@ void configure(caf::actor_system_config& config, paxtor::node_options& /*options
     return paxtor::durable_class<depot, stock, client_ptr>{}(self, client);
   };
   paxtor::add_durable_type(config, "depot", make_depot, {.transactional = true});
+  paxtor::add_durable_type(config, "payer", payer, {.transactional = true});
+#ifdef CAF_VERSION_MAJOR
+  paxtor::add_actor_type(config, "exporter", exporter);
+#endif
 }
 
 const auto on_error = [](const caf::error& error) { FAIL_CHECK(paxtor::describe(error)); };
@@ -160,6 +217,21 @@ TEST_CASE_FIXTURE(service, "an always-on singleton needs neither a message nor a
   cluster.name("nightly", "scheduler", {}, {.always_on = true});
   nodes.wait_until("it runs", [] { return starts == 1; });
   nodes.host_of("nightly").crash();
+  nodes.wait_until("it runs again", [] { return starts == 2; });
+}
+
+TEST_CASE_FIXTURE(service, "a label chooses the host") {
+  for (int key = 0; key < 10; ++key) {
+    const auto handle = cluster.name(key, "depot", {}, {.labels = {{"disk", "ssd"}}});
+    ask<std::string>(handle, caf::get_atom_v);
+    CHECK(nodes.host_of(key).name() == "n2");
+  }
+}
+
+TEST_CASE_FIXTURE(service, "a failed singleton restarts without another message") {
+  starts = 0;
+  const auto handle = cluster.name("gas", "meter", {}, {.restart_on_failure = true});
+  caf::anon_send(handle, caf::close_atom_v);
   nodes.wait_until("it runs again", [] { return starts == 2; });
 }
 
@@ -225,6 +297,23 @@ TEST_CASE_FIXTURE(service, "a job runs again after an exception, and its error i
   });
   CHECK(declined == "b");
 }
+
+TEST_CASE_FIXTURE(service, "a durable request is given up by a cancel, or at its timeout") {
+  const auto handle = cluster.name("ann", "payer");
+  REQUIRE(caller.request<void>(handle, std::string{"rent"}, 700));
+  REQUIRE(caller.request<void>(handle, caf::delete_atom_v, std::string{"rent"}));
+  nodes.wait_until("it is cancelled", [&] { return saved("payer") == "rent not_delivered"; });
+  REQUIRE(caller.request<void>(handle, std::string{"tax"}, 70));
+  nodes.advance_time(61min);
+  nodes.wait_until("it has timed out", [&] { return saved("payer") == "tax timed_out"; });
+}
+
+#ifdef CAF_VERSION_MAJOR
+TEST_CASE_FIXTURE(service, "a singleton answers with a stream, whose reader quits at its end") {
+  self->wait_for(caller.spawn(row_reader, cluster.name("sales", "exporter")));
+  CHECK(rows_in_order == 1000);
+}
+#endif
 
 TEST_CASE_FIXTURE(service, "a durable class gets a client of its host") {
   CHECK(ask<std::string>(cluster.name("berlin", "depot"), caf::get_atom_v) == "database");
