@@ -1,4 +1,4 @@
-# Fits the build into the machine's memory: docs/internals/building.md.
+# Fits the build to the machine's memory and cores: docs/internals/building.md.
 
 # The machine's memory in MiB, or its container's limit if that is lower.
 function(paxtor_memory_of_machine result)
@@ -26,16 +26,32 @@ elseif(NOT paxtor_memory MATCHES "^[0-9]+$")
   message(FATAL_ERROR "PAXTOR_BUILD_MEMORY is '${paxtor_memory}': give a number of MiB, such as 8192")
 endif()
 
-# What one compiler needs for the largest target. Debug information and sanitizers add to it.
+set(PAXTOR_BUILD_CORES "" CACHE STRING "The cores that the build plans for; empty: the machine's")
+set(paxtor_cores "${PAXTOR_BUILD_CORES}")
+if(paxtor_cores STREQUAL "")
+  include(ProcessorCount)
+  ProcessorCount(paxtor_cores)
+elseif(NOT paxtor_cores MATCHES "^[0-9]+$")
+  message(FATAL_ERROR "PAXTOR_BUILD_CORES is '${paxtor_cores}': give a number, such as 4")
+endif()
+
+# What one compiler needs for the largest target, whole or split. Debug information and sanitizers add to it.
 set(paxtor_compiler_memory 5632)
+set(paxtor_split_memory 3520)
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT PAXTOR_SANITIZE)
   set(paxtor_compiler_memory 4608)
+  set(paxtor_split_memory 2816)
 endif()
+math(EXPR paxtor_split_compilers "${paxtor_memory} / ${paxtor_split_memory}")
 # Sources in one unit; 0 for all of a target.
 set(paxtor_unit_size 0)
 if(NOT PAXTOR_UNITY OR paxtor_memory LESS paxtor_compiler_memory)
   set(paxtor_compiler_memory 1536)
   set(paxtor_unit_size 8)
+elseif(paxtor_cores GREATER_EQUAL 4 AND paxtor_split_compilers GREATER_EQUAL 4)
+  # Four units for each of the two large libraries. With fewer compilers, their extra work outweighs the gain.
+  set(paxtor_compiler_memory ${paxtor_split_memory})
+  set(paxtor_unit_size 46)
 endif()
 
 math(EXPR paxtor_compilers "${paxtor_memory} / ${paxtor_compiler_memory}")

@@ -45,11 +45,11 @@ endfunction()
 # so the output must also end with doctest's success.
 set(paxtor_skip_pattern ": skipped: .*Status: SUCCESS!.$")
 
-# paxtor_tests(NAME DIR folder [CAF] LINK targets...): one doctest program of all files in
+# paxtor_tests(NAME DIR folder [CAF] [OPTIMIZED file] LINK targets...): one doctest program of all files in
 # the folder; each test case is a CTest test of its own, labelled with the folder's name. Folders
-# without a main.cpp get that of unit/.
+# without a main.cpp get that of unit/. OPTIMIZED: a file of the folder that runs for longer than it compiles.
 function(paxtor_tests name)
-  cmake_parse_arguments(ARG "CAF" "DIR" "LINK" ${ARGN})
+  cmake_parse_arguments(ARG "CAF" "DIR;OPTIMIZED" "LINK" ${ARGN})
   file(GLOB sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/${ARG_DIR}/*.cpp")
   if(NOT sources)
     return()
@@ -61,6 +61,15 @@ function(paxtor_tests name)
     add_library(paxtor-test-main OBJECT "${CMAKE_CURRENT_SOURCE_DIR}/unit/main.cpp")
     target_link_libraries(paxtor-test-main PRIVATE doctest::doctest paxtor_options)
     list(APPEND sources $<TARGET_OBJECTS:paxtor-test-main>)
+  endif()
+  if(ARG_OPTIMIZED)
+    # An object of another target is linked first, so its copies of the inline functions count.
+    set(optimized "${CMAKE_CURRENT_SOURCE_DIR}/${ARG_DIR}/${ARG_OPTIMIZED}")
+    add_library(${name}-optimized OBJECT "${optimized}")
+    target_link_libraries(${name}-optimized PRIVATE ${ARG_LINK} doctest::doctest paxtor_options)
+    paxtor_quickly_compiled(${name}-optimized)
+    list(REMOVE_ITEM sources "${optimized}")
+    list(APPEND sources $<TARGET_OBJECTS:${name}-optimized>)
   endif()
   set(kind PURE)
   if(ARG_CAF)

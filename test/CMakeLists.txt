@@ -16,7 +16,8 @@ include(doctest)
 # Ninja starts the targets of this folder before those of its subfolders, and this one compiles for minutes.
 include(sim/library.cmake)
 
-paxtor_tests(paxtor-unit-tests DIR unit LINK paxtor_ground paxtor_storage paxtor::sqlite ${CMAKE_DL_LIBS})
+paxtor_tests(paxtor-unit-tests DIR unit OPTIMIZED paxos_random_test.cpp
+             LINK paxtor_ground paxtor_storage paxtor::sqlite ${CMAKE_DL_LIBS})
 paxtor_tests(paxtor-actor-tests DIR actors CAF LINK paxtor_testing ${CMAKE_DL_LIBS})
 paxtor_link_first(paxtor-unit-tests paxtor_core paxtor_storage paxtor_ground)
 paxtor_link_first(paxtor-actor-tests paxtor_core paxtor_actors)
@@ -33,8 +34,8 @@ endforeach()
 target_link_libraries(paxtor-actor-tests PRIVATE ${other_caf_modules})
 # It defines functions of the C library.
 set_source_files_properties(unit/failing_calls.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
-if(PAXTOR_UNITY AND paxtor_unit_size EQUAL 0)
-  # Two halves, compiled side by side: what uses the public API, and the rest.
+if(PAXTOR_UNITY)
+  # Two halves, compiled side by side: what uses the public API, and the rest. Their names clash, so no unit has both.
   set_target_properties(paxtor-actor-tests PROPERTIES UNITY_BUILD_MODE GROUP)
   file(GLOB sources CONFIGURE_DEPENDS actors/*.cpp)
   foreach(source IN LISTS sources)
@@ -43,7 +44,14 @@ if(PAXTOR_UNITY AND paxtor_unit_size EQUAL 0)
     if(uses_api)
       set(half api)
     endif()
-    set_property(SOURCE "${source}" PROPERTY UNITY_GROUP ${half})
+    set(unit "")
+    if(paxtor_unit_size GREATER 0)
+      # Smaller units than elsewhere, because these sources need more memory.
+      list(LENGTH actor_tests_${half} before)
+      list(APPEND actor_tests_${half} "${source}")
+      math(EXPR unit "2 * ${before} / ${paxtor_unit_size}")
+    endif()
+    set_property(SOURCE "${source}" PROPERTY UNITY_GROUP ${half}${unit})
   endforeach()
 endif()
 # doctest itself is compiled where its header comes first.

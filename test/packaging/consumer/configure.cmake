@@ -105,9 +105,10 @@ if(assets MATCHES "d3[.]js" OR NOT assets MATCHES "index[.]html")
   message(FATAL_ERROR "part: without d3, the library should have the rest of the dashboard")
 endif()
 
-# check_memory(MIB COMPILERS UNITS): so many compilers run at once, and paxtor_core has one unit or several.
-function(check_memory mib compilers units)
-  configure_project(part "" "${fetch}" "-DCAF_DIR=${CAF_DIR}" -DPAXTOR_BUILD_MEMORY=${mib})
+# check_memory(MIB CORES COMPILERS UNITS): so many compilers run at once, and paxtor_core has one unit or several.
+function(check_memory mib cores compilers units)
+  configure_project(part "" "${fetch}" "-DCAF_DIR=${CAF_DIR}" -DPAXTOR_BUILD_MEMORY=${mib}
+                    -DPAXTOR_BUILD_CORES=${cores})
   file(READ "${WORK}/part/build/CMakeFiles/rules.ninja" rules)
   file(READ "${WORK}/part/build/build.ninja" steps)
   set(found one)
@@ -116,10 +117,12 @@ function(check_memory mib compilers units)
   endif()
   if(NOT rules MATCHES "pool paxtor_compilers\n +depth = ${compilers}\n" OR NOT steps MATCHES "pool = paxtor_compilers"
      OR NOT found STREQUAL units)
-    message(FATAL_ERROR "with ${mib} MiB, ${compilers} compilers should build ${units} units")
+    message(FATAL_ERROR "with ${mib} MiB and ${cores} cores, ${compilers} compilers should build ${units} units")
   endif()
 endfunction()
 
-check_memory(17000 3 one)
-check_memory(3200 2 several)
+check_memory(17000 2 3 one)
+check_memory(17000 8 4 several)
+check_memory(7000 8 1 one)
+check_memory(3200 2 2 several)
 configure_project(part "PAXTOR_BUILD_MEMORY is '8G': give a number of MiB" "${fetch}" -DPAXTOR_BUILD_MEMORY=8G)
