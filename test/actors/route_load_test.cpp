@@ -243,7 +243,7 @@ TEST_CASE_FIXTURE(distant_members,
 }
 
 // With a sanitizer, reading it can take so long that the I/O thread counts as blocked.
-#if !defined(__SANITIZE_THREAD__) && !defined(__SANITIZE_ADDRESS__)
+#ifndef PAXTOR_SANITIZED
 TEST_CASE_FIXTURE(distant_members, "routes: a message with 120000 handles arrives") {
   teach(back->named("back"), [](auto*) -> caf::message_handler {
     return {[](const roster& members) { return members.back(); }};

@@ -31,7 +31,7 @@ fingerprint() {
     arm64) hash_files "${pages[@]}" "${simulator[@]}" "$actors" "$system" ;;
     asan) hash_files "${pages[@]}" "${programs[@]}" "$unit" ;;
     tsan) hash_files "${pages[@]}" "${programs[@]}" "${simulator[@]}" "$unit" ;;
-    fuzz) hash_files "${pages[@]}" "${programs[@]}" ':!test/'{actors,sim,unit} ;;
+    fuzz) hash_files "${pages[@]}" "${programs[@]}" ':!test/'{actors,sim,unit} && hash_files '*/canary.cpp' ;;
     campaign) hash_files "${pages[@]}" "${programs[@]}" ':!test/'{actors,unit} ':!actors' ':!net/caf' ;;
     canaries) hash_files "${pages[@]}" && hash_files test/sim/canaries ;;
     caf1*) hash_files "${pages[@]}" && commands_of_pages ;;

@@ -55,7 +55,7 @@ def main(native: str, arm: str, root: str) -> None:
         del os.environ[name]
     # An emulated program cannot start another one, such as its guardian.
     os.environ.update(PAXTOR_GUARDIAN="off", PAXTOR_TTL="10s", PAXTOR_JOIN_TIMEOUT=f"{PATIENCE}s")
-    archives = sorted(DATA.glob("*.tar.xz"))
+    archives = sorted(set(DATA.glob("*.tar.xz")) - set(DATA.glob("archive-*")))
     assert archives
     for archive in archives:
         print(archive.name, flush=True)
