@@ -183,6 +183,21 @@ PAXTOR_UNSEEN int visit_upstream(void** visitor, std::size_t id, void* queue, vo
   return result;
 }
 
+// The same for the batches of a stream.
+#define PAXTOR_DOWNSTREAM                                                                          \
+  "_ZN3caf15scheduled_actor15mailbox_visitorclEmRNS_9intrusive30wdrr_dynamic_multiplexed_queu"     \
+  "eINS_6policy19downstream_messagesEEEtRNS2_9drr_queueINS5_6nestedEEERNS_15mailbox_elementE"
+int visit_downstream(void** visitor, std::size_t id, void* queues, std::uint16_t slot, void* queue,
+                     void* element) __asm__(PAXTOR_DOWNSTREAM);
+PAXTOR_UNSEEN int visit_downstream(void** visitor, std::size_t id, void* queues, std::uint16_t slot,
+                                   void* queue, void* element) {
+  static auto* const go_on = next(&visit_downstream, PAXTOR_DOWNSTREAM);
+  __tsan_acquire(*visitor);
+  const auto result = go_on(visitor, id, queues, slot, queue, element);
+  __tsan_release(*visitor);
+  return result;
+}
+
 // caf::scheduled_actor::activate(execution_unit*): the first run, which may handle no message.
 #define PAXTOR_ACTIVATE "_ZN3caf15scheduled_actor8activateEPNS_14execution_unitE"
 bool activate(void* self, void* unit) __asm__(PAXTOR_ACTIVATE);
