@@ -46,11 +46,15 @@ struct two_nodes {
 
 TEST_CASE("long messages: one that is too long is refused, and all others arrive") {
   two_nodes both{8000ms};
-  for (const auto size : {std::size_t{0}, mib, 63 * mib})
+  for (const auto size : {std::size_t{0}, mib, 4 * mib})
     CHECK(both.send(size).value == size);
+// With ThreadSanitizer, 64 MiB can occupy the I/O thread for so long that it counts as blocked.
+#ifndef __SANITIZE_THREAD__
+  CHECK(both.send(63 * mib).value == 63 * mib);
   const auto refused = both.send(65 * mib);
   CHECK(refused.code == paxtor::errc::invalid);
   CHECK(to_string(refused.error).find("it has 65 MiB, but the limit is 64") != std::string::npos);
+#endif
   CHECK(both.send(1).ok());
 }
 
