@@ -11,6 +11,7 @@
 #include <string>
 
 #include <caf/all.hpp>
+#include <caf/io/middleman.hpp>
 #include <doctest/doctest.h>
 #include <paxtor/durable.hpp>
 #include <paxtor/testing.hpp>
@@ -226,6 +227,20 @@ TEST_CASE_FIXTURE(service, "a label chooses the host") {
     ask<std::string>(handle, caf::get_atom_v);
     CHECK(nodes.host_of(key).name() == "n2");
   }
+}
+
+TEST_CASE_FIXTURE(service, "a published handle reaches the singleton") {
+  auto& system = caller.system();
+  const auto north = cluster.name("north", "depot");
+  const auto port = system.middleman().publish(north, 0, "127.0.0.1"); // 0: any free port
+  REQUIRE(port);
+  auto& peer = nodes.node("n1");
+  const auto remote = peer.system().middleman().remote_actor("127.0.0.1", *port);
+  REQUIRE(remote);
+  const auto answer = peer.request<std::string>(*remote, caf::get_atom_v);
+  REQUIRE_MESSAGE(answer, paxtor::describe(answer.error()));
+  CHECK(*answer == "database");
+  CHECK(system.middleman().unpublish(north, *port));
 }
 
 TEST_CASE_FIXTURE(service, "a failed singleton restarts without another message") {
