@@ -233,6 +233,10 @@ void registry_checker::end_owner(const registry::owner_exited& what) {
 
 verdict registry_checker::effects(index at, const registry::outcome& out) {
   for (const auto& to : out.effects) {
+    // R20: a hint.
+    if (!to.at.valid() && to.effects.size() == 1
+        && std::holds_alternative<registry::name_pending>(to.effects.front()))
+      continue;
     if (to.at != at)
       return wrong("effects", "those of entry " + to_string(at) + " say " + to_string(to.at));
     if (auto bad = sessions_.told(to))

@@ -110,6 +110,21 @@ TEST_CASE("R4: an order to hand over that was lost comes with the next sync") {
   CHECK(x.notices<registry::hand_over>(x.a).size() == 1);
 }
 
+TEST_CASE("R20: a node that waits learns where an instance is handed over as soon as it runs") {
+  drain_world x;
+  x.drain("a");
+  x.at(x.a).singleton_exited(x.now, x.old.name, x.old.grant, false, "handed over");
+  x.settle();
+  x.drain("a", false);
+  x.drain("b");
+  REQUIRE(x.notices<name_leaves>(x.user).empty());
+  x.start_last(x.b);
+  const auto news = x.notices<name_leaves>(x.user);
+  REQUIRE(news.size() == 1);
+  CHECK(news[0].where.grant == x.old.grant);
+  CHECK(news[0].where.node_name == "b");
+}
+
 TEST_CASE("an order for what has ended already comes to nothing") {
   drain_world x;
   x.at(x.a).singleton_exited(x.now, x.old.name, x.old.grant, false, "done");

@@ -47,6 +47,10 @@ struct world {
     reg.apply(at, what, last);
     reg.check_all();
     for (const auto& x : last.effects) {
+      if (!x.at.valid()) { // R20: a hint.
+        CHECK(only_pending(x) == 1);
+        continue;
+      }
       auto known = seen.find(x.session);
       if (known != seen.end()) {
         CHECK(x.previous == known->second);

@@ -125,4 +125,20 @@ TEST_CASE("R20: a sync says where a singleton is handed over, until it has ended
   CHECK(leaves().empty());
 }
 
+TEST_CASE("R20: watchers get a hint of an instance that is handed over as soon as it runs") {
+  cluster_world w{2};
+  const auto starts = w.use("a").where.at(0);
+  w.drain(starts.node_name);
+  const auto chain = w.reg.last_effect(w.caller);
+  w.ask(started{w.from(starts.session), starts.name, starts.grant, local_actor_id{7}});
+  const auto hint = std::ranges::find(w.last.effects, w.caller, &effects_for::session);
+  REQUIRE((hint != w.last.effects.end()));
+  const auto leaves = std::get<name_pending>(hint->effects.at(0)).leaves.at(0);
+  CHECK(leaves.grant == starts.grant);
+  CHECK(leaves.node == starts.node);
+  // A voter that gives no hints must reach the same state.
+  CHECK_FALSE(hint->at.valid());
+  CHECK(w.reg.last_effect(w.caller) == chain);
+}
+
 } // namespace registry_lifecycle_test

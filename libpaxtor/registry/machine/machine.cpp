@@ -157,12 +157,37 @@ void machine::impl::apply(index at, const command& what, outcome& out) {
   check_quick();
 }
 
+namespace {
+
+/// R20: takes the hints out of `effects`. A hint has no `at`, and is no part of its session's
+/// chain: that is replicated state, and voters of Paxtor 0.6.0 give no hints.
+void send_hints(const sessions& who, effect_list& effects, outcome& out) {
+  const auto is_hint = [](const auto& addressed) {
+    const auto* pending = std::get_if<name_pending>(&addressed.second);
+    return pending != nullptr && !pending->leaves.empty();
+  };
+  for (const auto& addressed : effects.all) {
+    if (!is_hint(addressed))
+      continue;
+    const auto* to = who.find_open(addressed.first);
+    PAXTOR_CHECK("I13", to != nullptr);
+    auto& hint = out.effects.emplace_back();
+    hint.session = to->id;
+    hint.node = to->node;
+    hint.effects = {addressed.second};
+  }
+  std::erase_if(effects.all, is_hint);
+}
+
+} // namespace
+
 void machine::impl::send(index at, effect_list& effects, outcome& out) {
   auto& all = effects.all;
   // B1: `begin_granting` sends the start orders.
   if (held.paused())
     std::erase_if(all,
                   [](const auto& x) { return std::holds_alternative<start_singleton>(x.second); });
+  send_hints(who, effects, out);
   if (all.empty())
     return;
   const auto by_session = [](const auto& x, const auto& y) { return x.first < y.first; };

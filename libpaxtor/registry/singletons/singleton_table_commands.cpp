@@ -238,9 +238,13 @@ void singleton_table::on_started(name_it entry, local_actor_id actor,
   names_.run(context.at, entry, actor, context.effects);
   events_.add(event_kind::singleton_started, name, record);
   mover_.move_if_drained(context.at, entry, context.effects);
-  // If it moves or stops at once, its watchers wait for the next instance.
   if (names_.can_be_told(record))
-    names_.tell_located(entry, context.effects);
+    return names_.tell_located(entry, context.effects);
+  // It moves or stops at once, so its watchers wait for the next instance. R20: but its work may
+  // need one of their requests.
+  if (const auto leaves = names_.leaves(name, record); !leaves.empty())
+    for (const auto watcher : record.watchers)
+      context.effects.add(watcher, name_pending{name, {}, leaves});
 }
 
 std::uint64_t singleton_table::effort(const started& cmd, std::uint64_t) const {

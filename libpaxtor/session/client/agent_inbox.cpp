@@ -163,6 +163,13 @@ void agent_inbox::on_effects(voter_id from, const registry::effects_for& what) {
     return;
   }
   heard_leader(from);
+  // R20: a hint may come in any order, or never.
+  if (!what.at.valid()) {
+    for (const auto& x : what.effects)
+      if (const auto* pending = std::get_if<registry::name_pending>(&x))
+        all_.names.pending(*pending);
+    return;
+  }
   switch (session_.seen.look_at(what, [this](const term& name) { return all_.names.has(name); })) {
     case effect_cursor::verdict::old:
       return;

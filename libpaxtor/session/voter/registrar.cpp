@@ -234,7 +234,7 @@ void registrar::gather(registry::outcome&& result) {
       answers_[{x.node, x.session}].push_back(std::move(x.what));
   for (auto& x : result.effects) {
     auto node = x.node;
-    if (weight(x) > effect_bytes_) {
+    if (x.at.valid() && weight(x) > effect_bytes_) {
       // One entry can grant very many at once (S5). A sync says all of them too, in parts.
       send_sync(x.session, x.previous);
       continue;
