@@ -703,6 +703,20 @@ TEST_CASE_FIXTURE(waiting_instance,
   CHECK(passages.size() < 60);
 }
 
+TEST_CASE("R20: the time for other singletons begins with their first passage") {
+  const time_point began{1h};
+  session::passage_plan plan{began, 5ms, 30s, generator{1}};
+  const auto passage_after = [&](duration time) {
+    const auto senders = plan.open(began + time);
+    plan.on_closed(began + time);
+    return senders;
+  };
+  CHECK((passage_after(0s) == passage_for::leaving_singletons));
+  CHECK((passage_after(5s) == passage_for::all_singletons));
+  CHECK((passage_after(8s) == passage_for::all_singletons));
+  CHECK((passage_after(11s) == passage_for::leaving_singletons));
+}
+
 TEST_CASE_FIXTURE(waiting_instance,
                   "grace period: the exit message comes before its last quarter") {
   host.on_leaving(now, 8s);

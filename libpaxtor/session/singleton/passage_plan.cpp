@@ -24,7 +24,7 @@ passage_plan::passage_plan(time_point now, duration round_trip, duration move_ti
       change_at_(now),
       pause_for_all_(round_trips_until_all_pass * shortest_),
       all_at_(canary("ONLY_LEAVING_SINGLETONS_PASS") ? time_point::max() : now + pause_for_all_),
-      all_until_(now + move_timeout / 10),
+      all_until_(time_point::max()),
       random_(random) {}
 
 std::optional<passage_for> passage_plan::open(time_point now) {
@@ -35,6 +35,8 @@ std::optional<passage_for> passage_plan::open(time_point now) {
   current_ = now >= all_at_ ? passage_for::all_singletons : passage_for::leaving_singletons;
   if (current_ == passage_for::all_singletons) {
     all_at_ = time_point::max();
+    // A tenth of `move_timeout`. It begins only now, because a callee may be slow to call back.
+    all_until_ = std::min(all_until_, now + 2 * longest_);
     since_ = now;
   }
   change_at_ = now + draw_length(now);
