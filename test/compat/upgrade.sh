@@ -27,16 +27,31 @@ build_release() {
   cmake --build "$old/build/release" -j "$(jobs_for_machine)" --target paxtor_program paxtor-bench
 }
 
-# A test mostly waits, so the next release compiles meanwhile.
-tests=()
+# test_release COMMIT FOLDER
+test_release() {
+  local output
+  if output=$(PAXTOR_RELEASE_PROGRAMS=$2/build/release/tools \
+    "$(realpath "$build")/test/paxtor-cluster-tests" --no-skip --test-case="release upgrade: from $1*" 2>&1); then
+    echo "$output"
+  else
+    # tools/check shows the lines with this mark.
+    awk -v release="$1" '{ print "FAILED: " release ": " $0 }' <<<"$output"
+    return 1
+  fi
+}
+
+# One test at a time, because the loads of several clusters starve each other. The next release compiles meanwhile.
+running=
+status=0
 trap wait EXIT
 read -ra releases <<<"${PAXTOR_UPGRADE_FROM:-d251aed4 5a0aec43 5146cf55 783e3e0f 020fd0a6 a24e44a}"
 for release in "${releases[@]}"; do
   old=$root/build/release-$release
   build_release "$release" "$old"
   [ "$build" != --build-only ] || continue
-  PAXTOR_RELEASE_PROGRAMS=$old/build/release/tools \
-    "$(realpath "$build")/test/paxtor-cluster-tests" --no-skip --test-case="release upgrade: from $release*" &
-  tests+=($!)
+  [ -z "$running" ] || wait "$running" || status=1
+  test_release "$release" "$old" &
+  running=$!
 done
-for test in "${tests[@]}"; do wait "$test"; done
+[ -z "$running" ] || wait "$running" || status=1
+exit "$status"
