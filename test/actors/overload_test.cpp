@@ -121,8 +121,12 @@ caf::behavior plain_worker(caf::event_based_actor* self) {
   return handlers(self, [] {});
 }
 
+/// Only that one: a singleton may start again on the voter while the nodes leave.
+std::atomic<bool> holds_next_start = false;
+
 caf::behavior slow_starter(caf::event_based_actor* self) {
-  hold();
+  if (holds_next_start.exchange(false))
+    hold();
   return plain_worker(self);
 }
 
@@ -286,6 +290,7 @@ TEST_CASE_FIXTURE(world, "a first call whose deadline passes during the start is
   // This opens the link, so that the call need not wait for it.
   REQUIRE(wait<int>(caller.api.request_retrying(self, other, patience, inc_atom::value, 0)).ok());
   ran_numbers.clear();
+  holds_next_start = true;
   const auto handle = caller.api.name("late", "busy-starting");
   CHECK_FALSE(wait<int>(caller.api.request_retrying(self, handle, timeout, -1, text)).ok());
   auto after = caller.api.request_retrying(self, handle, patience, 0, text);

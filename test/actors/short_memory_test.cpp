@@ -34,6 +34,8 @@ constexpr int size = mib / 10;
 
 std::atomic<int> jobs_passed_on = 0;
 std::atomic<int> texts_made = 0;
+/// Only that one: a singleton may start again on the voter while the nodes leave.
+std::atomic<bool> holds_next_start = false;
 
 caf::behavior worker(caf::event_based_actor* self) {
   return {
@@ -53,6 +55,12 @@ caf::behavior worker(caf::event_based_actor* self) {
         self->send(reader, number, std::string(bytes, 'x'));
     },
   };
+}
+
+caf::behavior slow_starter(caf::event_based_actor* self) {
+  if (holds_next_start.exchange(false))
+    hold();
+  return worker(self);
 }
 
 /// The worker is so many generations below it.
@@ -79,8 +87,7 @@ const auto added = [] {
     paxtor::add_actor_type(cfg, "memory-worker", worker);
     paxtor::add_actor_type(cfg, "memory-desk", desk);
     paxtor::add_actor_type(cfg, "memory-boss", boss);
-    paxtor::add_actor_type(
-      cfg, "memory-starting", +[](caf::event_based_actor* self) { return hold(), worker(self); });
+    paxtor::add_actor_type(cfg, "memory-starting", slow_starter);
   });
   return true;
 }();
@@ -221,6 +228,7 @@ TEST_CASE_FIXTURE(world, "R21: messages that wait in a handle need memory too") 
   for (auto* from : {&host, &caller}) {
     const caf::scoped_actor self{*from->sys};
     const std::string key = from == &host ? "local" : "remote";
+    holds_next_start = true;
     const auto starting = from->api.name(key, "memory-starting");
     std::optional<scarce_memory> memory{std::in_place, mib};
     auto requests = repeat(30, [&] { return self->request(starting, patience, text); });
@@ -242,6 +250,7 @@ TEST_CASE_FIXTURE(world, "R21: messages that wait in a handle need memory too") 
 
 TEST_CASE_FIXTURE(world, "R21: expired calls leave a handle, and others stay") {
   const caf::scoped_actor self{*host.sys};
+  holds_next_start = true;
   const auto starting = host.api.name("starting", "memory-starting");
   auto patient = host.api.request_retrying(self, starting, patience, text);
   auto plain = self->request(starting, patience, text);
