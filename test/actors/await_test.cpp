@@ -21,7 +21,12 @@ namespace {
 using go_atom = paxtor::detail::atom<"go">;
 
 /// The margin, an eighth of it, must suffice on a busy machine.
+#ifdef __SANITIZE_THREAD__
+// A worker stands still while ThreadSanitizer matches its first suppressions.
+constexpr auto ttl = 30s;
+#else
 constexpr auto ttl = 6000ms;
+#endif
 
 std::atomic<int> requests_kept{0};
 std::atomic<int> singletons_ended{0};

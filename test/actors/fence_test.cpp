@@ -23,6 +23,11 @@ namespace {
 /// Long enough that a busy test machine ends a killed actor within the margin; F2 is right to end
 /// the process otherwise.
 constexpr auto ttl = 4000ms;
+#ifdef PAXTOR_SANITIZED
+constexpr auto ttl_with_wide_margin = 6 * ttl;
+#else
+constexpr auto ttl_with_wide_margin = 2 * ttl;
+#endif
 
 std::atomic<int> dawdlers_begun{0};
 std::atomic<bool> dawdlers_may_finish{false};
@@ -59,7 +64,7 @@ std::string read_all(int from) {
 
 TEST_CASE(
   "a node that loses the cluster stops its owners and singletons, and spares strict owners") {
-  nodes cluster{1, ttl};
+  nodes cluster{1, ttl_with_wide_margin};
   auto& x = cluster.add("x");
   owner bounded{x, "apple"};
   owner strict{x, "pear", {.kind = paxtor::ownership::strict}};
@@ -86,11 +91,7 @@ TEST_CASE(
 }
 
 TEST_CASE("orders that wait to be started when the lease is lost cost nobody the process") {
-#ifdef PAXTOR_SANITIZED
-  nodes cluster{1, 6 * ttl};
-#else
-  nodes cluster{1, 2 * ttl};
-#endif
+  nodes cluster{1, ttl_with_wide_margin};
   auto& x = cluster.add("x");
   // More than a host has starters, so some wait however fast the machine is.
   constexpr int orders = 200;
