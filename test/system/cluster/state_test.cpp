@@ -224,7 +224,10 @@ TEST_CASE("lock --state: the file is saved with the mark, and only after a succe
 
 TEST_CASE("lock --once: a job that loses the cluster before its mark is saved ends with 76") {
   one_voter cluster;
-  const auto cut = "kill -STOP " + std::to_string(cluster.voter->pid());
+  const auto pid = std::to_string(cluster.voter->pid());
+  // The voter's other threads run on until the one that got the signal is scheduled.
+  const auto cut = "kill -STOP " + pid + "; while grep ^State /proc/" + pid
+                   + "/task/*/status | grep -qv stopped; do sleep 0.01; done";
   check_refused(cluster.run(one_voter::job({"--once", "mon"}, cut)), 76, "it may run again");
   cluster.voter->signal(SIGCONT);
 }
