@@ -181,9 +181,12 @@ TEST_CASE_FIXTURE(distant_members,
   teach(desk.named("desk"), [&](auto* self) -> caf::message_handler {
     return {[self, next = desk.named("back")](int number) { return self->delegate(next, number); }};
   });
-  // The host calls this one itself, so its errors do not take the line.
+  // The host's wire to this one must not take the line. With CAF 1.x it carries the replies, and
+  // R8 does not cover its reset.
   site asker{&cluster, "asker"};
+  line.refuses_calls = true;
   REQUIRE(answers(back->named("asker")));
+  line.refuses_calls = false;
   constexpr int burst = 500;
   constexpr int rounds = 4;
   const auto outcomes = std::make_shared<std::map<int, errc>>();
