@@ -223,6 +223,31 @@ TEST_CASE_FIXTURE(distant_members,
 }
 
 TEST_CASE_FIXTURE(distant_members,
+                  "R8: a reply through a promise needs no wire from the third node to the caller") {
+  // Only the worker's wire to the caller takes this line.
+  test::tcp_line direct;
+  site worker{&cluster, "worker", true, direct.in_front()};
+  direct.refuses_calls = true;
+  REQUIRE(answers(worker.named("desk")));
+  direct.refuses_calls = false;
+  REQUIRE(answers(caller.named("worker")));
+  teach(worker.named("worker"),
+        [](auto*) -> caf::message_handler { return {[](int number) { return 2 * number; }}; });
+  teach(desk.named("desk"), [&](caf::event_based_actor* self) -> caf::message_handler {
+    return {[self, next = desk.named("worker")](int number) {
+      auto promise = self->make_response_promise<int>();
+      self->request(next, caf::infinite, number)
+        .then([promise](int result) mutable { promise.deliver(result); },
+              [promise](const caf::error& why) mutable { promise.deliver(why); });
+      return promise;
+    }};
+  });
+  direct.refuses_calls = direct.is_stalled = true;
+  CHECK(ask<int>(caller.named("desk"), 21).value == 42);
+  direct.is_stalled = false;
+}
+
+TEST_CASE_FIXTURE(distant_members,
                   "routes: the bytes of a burst grow in proportion to its handles") {
   constexpr std::size_t lists = 32;
   // It spreads the lists over many batches. Handles alone would take seconds in a sanitizer.
