@@ -24,9 +24,9 @@ namespace {
 /// the process otherwise.
 constexpr auto ttl = 4000ms;
 #ifdef PAXTOR_SANITIZED
-constexpr auto ttl_with_wide_margin = 6 * ttl;
+constexpr int sanitizer_slowdown = 3;
 #else
-constexpr auto ttl_with_wide_margin = 2 * ttl;
+constexpr int sanitizer_slowdown = 1;
 #endif
 
 std::atomic<int> dawdlers_begun{0};
@@ -64,7 +64,7 @@ std::string read_all(int from) {
 
 TEST_CASE(
   "a node that loses the cluster stops its owners and singletons, and spares strict owners") {
-  nodes cluster{1, ttl_with_wide_margin};
+  nodes cluster{1, sanitizer_slowdown * ttl};
   auto& x = cluster.add("x");
   owner bounded{x, "apple"};
   owner strict{x, "pear", {.kind = paxtor::ownership::strict}};
@@ -91,7 +91,7 @@ TEST_CASE(
 }
 
 TEST_CASE("orders that wait to be started when the lease is lost cost nobody the process") {
-  nodes cluster{1, ttl_with_wide_margin};
+  nodes cluster{1, 2 * sanitizer_slowdown * ttl};
   auto& x = cluster.add("x");
   // More than a host has starters, so some wait however fast the machine is.
   constexpr int orders = 200;
