@@ -103,6 +103,9 @@ class Scenario:
         for line in done.stdout.splitlines():
             self.note(subject, *fields(json.loads(line)))
 
+    def since_0_7(self) -> bool:
+        return "paxtor state archive: takes --keep" in self.facts
+
     def why(self, key: str) -> dict:
         return json.loads(self.run("why", key, "--json").stdout)
 
@@ -299,8 +302,9 @@ class Scenario:
     def calls(self) -> None:
         """Leaves the ticket shop running, with one order that is done."""
         port = free_port(self.cleanup)
+        slow = ["--paxtor.slow-request=1ms"] if self.since_0_7() else []
         self.start(self.shop, "--role=host", "--paxtor.name=shop", "--paxtor.listen=127.0.0.1:0",
-                   "--paxtor.guardian=off", f"--paxtor.http=127.0.0.1:{port}").stdout.readline()
+                   "--paxtor.guardian=off", f"--paxtor.http=127.0.0.1:{port}", *slow).stdout.readline()
         self.step("calls", "calls", "--json")
         purchase = {"event": "gala", "seat": 7, "card": "4242"}
         buy = ("call", "order", "o1", "buy", json.dumps(purchase), "--idempotency-key", "k1")
@@ -331,6 +335,8 @@ class Scenario:
             return any(x["handler_ms"] and x["reply_ms"] and x["busiest"] for x in orders["types"])
 
         wait_until("the host has measured the orders", measures_orders)
+        # Only the step `slow_requests` is sure to find one.
+        orders.pop("slow_requests", None)
         self.note("GET /api/v1/types", *fields(orders))
 
     def maps(self) -> None:
@@ -393,6 +399,65 @@ class Scenario:
         self.step("call after state import --restart", "call", "event", "hall", "sales")
         self.step("get --written-for", "get", "b", "k", "--written-for", "0.4.0")
         self.step("usage, --written-for without a version", "get", "b", "k", "--written-for", "soon")
+
+    def repair(self) -> None:
+        repair = ("state", "repair", "box", "--filter-timeout", f"{PATIENCE}s")
+        change = ("--", "sed", 's/"count":5/"count":8/')
+        self.step("state repair --dry-run", *repair, "--dry-run", "--json", *change)
+        self.step("state repair", *repair, "--json", *change)
+        self.step("state repair, the filter fails", *repair, "--", "false")
+        self.step("state repair, no such filter", *repair, "--", "./no-such-command")
+        self.step("usage, state repair with a wrong line", *repair, "--", "echo", "{}")
+        self.step("state get after state repair", "state", "get", "box")
+
+    def undo(self) -> None:
+        """Archives a repair and a new key, and takes both back."""
+        archive = ("state", "archive", "past", "--until-current")
+        self.step("state archive", *archive, "--keep", "1d")
+        self.repair()
+        (self.folder / "box2.jsonl").write_text(json.dumps(SAVED_STATE | {"key": "box2"}))
+        self.run("state", "import", "box2.jsonl")
+        self.step("state archive again", *archive)
+        self.step("state archive of another file", "state", "archive", "mirror.db", "--until-current")
+        self.step("state moments", "state", "moments", "--from", "past", "--max-lag", "1h", "--json")
+        self.step("state moments, too old", "state", "moments", "--from", "past", "--max-lag", "1ms", "--json")
+        period = ("box", "--from", "past", "--since", "oldest", "--until", "latest")
+        self.step("state changes", "state", "changes", *period, "--json")
+        self.step("state changes --only-keys", "state", "changes", *period, "--only-keys")
+        self.step("state versions", "state", "versions", *period, "--json")
+        before = ("--from", "past", "--at", "moment:1")
+        self.step("state get --at", "state", "get", "box", *before, "--json")
+        self.step("state list --at", "state", "list", "box", *before, "--json")
+        self.step("usage, --at without a time", "state", "get", "box", "--from", "past", "--at", "soon")
+        (self.folder / "keys.txt").write_text("box\nbox2\n")
+        exported = self.run("state", "export", *before, "--keys", "keys.txt").stdout
+        for line in exported.splitlines():
+            self.note("state export --at --keys", *fields(json.loads(line)))
+        (self.folder / "undo.jsonl").write_text(exported)
+        undo = ("state", "import", "undo.jsonl", "--overwrite", "--restart", "--json")
+        self.step("state import of an undo, --dry-run", *undo, "--dry-run")
+        self.step("state import of an undo", *undo)
+        self.step("state get after an undo", "state", "get", "box")
+        self.step("state get of a key that an undo has erased", "state", "get", "box2")
+
+    def slow_requests(self) -> None:
+        """Needs the ticket shop, which takes more than its threshold of 1 ms to list so many seats."""
+        lines = [HALL[0], *(HALL[1] | {"row": seat} for seat in range(2000))]
+        (self.folder / "arena.jsonl").write_text("".join(json.dumps(line | {"key": "arena"}) + "\n" for line in lines))
+        self.run("state", "import", "arena.jsonl")
+
+        def notes_a_record(subject: str, answer: dict) -> bool:
+            records = [record for record in answer.get("slow_requests", []) if record["key"] == "arena"]
+            self.note(subject, *fields({"slow_requests": records}))
+            return bool(records)
+
+        def both_show_it() -> bool:
+            self.run("call", "event", "arena", "sales")
+            with request(self.http_port, "/api/v1/types") as response:
+                return (notes_a_record("GET /api/v1/types", json.load(response))
+                        and notes_a_record("why of a slow singleton", self.why("arena")))
+
+        wait_until("the host has recorded a slow request", both_show_it)
 
     def container_init(self) -> None:
         self.step("run", "run", "--", "sh", "-c", "echo ran; exit 7")
@@ -518,6 +583,9 @@ class Scenario:
             self.container_init()
         if "paxtor state import: takes --restart" in self.facts:
             self.restarting_import()
+        if self.since_0_7():
+            self.undo()
+            self.slow_requests()
         self.stop("lock, while it waits", waiter)
         self.stop("node", voter)
         self.note("lock, the cluster is lost", f"exits with {holder.wait(PATIENCE)}")
