@@ -8,7 +8,8 @@
 #           killed: as snapshot, but the voters end by kill -9, and leave their write-ahead logs.
 # The result is RELEASE-KIND.tar.xz, beside this script. From 0.2.0 on, `snapshot` also writes the backup
 # RELEASE.snap and the export RELEASE.jsonl, and the script needs faketime and unshare. From 0.3.0 on, it needs cc.
-# From 0.4.0 on, the archive also has the folder `feed`, with a mirror and cursors.
+# From 0.4.0 on, the archive also has the folder `feed`, with a mirror and cursors. From 0.7.0 on, `feed`
+# also has a file of `paxtor state archive`, and what the release exports from it.
 set -euo pipefail
 release=$1 kind=$2
 PATH=$(realpath "$3"):$PATH
@@ -37,6 +38,8 @@ named_handles=false
 if [[ $(paxtor node --help) == *--alone* ]]; then named_handles=true; fi
 level4=false
 if [[ $(paxtor state import --help) == *--restart* ]]; then level4=true; fi
+archives=false
+if [[ $(paxtor state export --help) == *--keys* ]]; then archives=true; fi
 
 for name in a b c; do
   "$host" node --name $name --data-dir $name &
@@ -177,6 +180,7 @@ first_cursor() {
 # Leaves a mirror and three cursors, which have yet to see that `bulk` and `opera` are erased.
 leave_readers() {
   mkdir feed
+  if $archives; then paxtor state archive feed/past --until-current; fi
   # It fills the first page of a copy.
   printf '{"kind":"singleton","key":"bulk","type":"bulk","schema":1,"value":"%0600000d"}\n' 0 | paxtor state import -
   paxtor state mirror feed/mirror.db --until-current
@@ -184,6 +188,21 @@ leave_readers() {
   first_cursor current op --type event >feed/filtered.cursor
   first_cursor current --key opera >feed/key.cursor
   paxtor state erase bulk
+}
+
+# Adds to the archive of `leave_readers` that `opera` is erased and `sync` is saved. undo.jsonl takes both back.
+leave_archive() {
+  paxtor state archive feed/past &
+  local writer=$! moment
+  others+=("$writer")
+  until paxtor state get sync --from feed/past &>/dev/null; do sleep 0.1; done
+  if [ "$kind" = killed ]; then kill -9 "$writer"; else kill "$writer"; fi
+  wait "$writer" || true
+  unset 'others[-1]'
+  # The exports read a copy, so that the files stay as their writer has left them.
+  cp feed/past* .
+  for moment in oldest latest; do paxtor state export --from past --at $moment >feed/$moment.jsonl; done
+  paxtor state export --from past --at oldest --key opera --key sync >feed/undo.jsonl
 }
 
 paxtor lock finished -- true
@@ -244,6 +263,7 @@ if $durable; then
     paxtor state export >"$here/$release.jsonl"
   fi
 fi
+if $archives; then leave_archive; fi
 
 # On a slow machine, the hold may have ended by now.
 if $level4; then paxtor why gauge/held --json | grep -q 'an operator holds it'; fi

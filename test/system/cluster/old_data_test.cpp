@@ -1,4 +1,4 @@
-// Data directories, backups and exports that the releases wrote open whole.
+// Data directories, backups, exports and archives that the releases wrote open whole.
 // test/compat/data/make.sh made them.
 
 #include <algorithm>
@@ -32,6 +32,7 @@ constexpr const char* shop_5a0aec43 = nullptr;
 constexpr const char* handles_5a0aec43 = nullptr;
 constexpr const char* shop_d251aed4 = nullptr;
 constexpr const char* gauges_d251aed4 = nullptr;
+constexpr const char* shop_66717acd = nullptr;
 #else
 constexpr const char* shop_783e3e0f = PAXTOR_SHOP_783e3e0f;
 constexpr const char* shop_5146cf55 = PAXTOR_SHOP_5146cf55;
@@ -39,6 +40,7 @@ constexpr const char* shop_5a0aec43 = PAXTOR_SHOP_5a0aec43;
 constexpr const char* handles_5a0aec43 = PAXTOR_STORED_HANDLES;
 constexpr const char* shop_d251aed4 = PAXTOR_SHOP_d251aed4;
 constexpr const char* gauges_d251aed4 = PAXTOR_STORED_GAUGES;
+constexpr const char* shop_66717acd = PAXTOR_SHOP_66717acd;
 #endif
 
 /// A release whose data has the orders of a ticket shop.
@@ -50,12 +52,14 @@ struct shop_release {
   bool has_named_handles = false;
   /// The stored job has a deadline, which has passed. So the shop refunds its order.
   bool has_expired_charge = false;
+  bool has_archive = false;
 };
 
 constexpr shop_release release_0_3{"783e3e0f", 2, shop_783e3e0f};
 constexpr shop_release release_0_4{"5146cf55", 3, shop_5146cf55};
 constexpr shop_release release_0_5{"5a0aec43", 3, shop_5a0aec43, true, true};
 constexpr shop_release release_0_6{"d251aed4", 4, shop_d251aed4, true, true};
+constexpr shop_release release_0_7{"66717acd", 4, shop_66717acd, true, true, true};
 
 /// The directories of the voters a, b and c, unpacked.
 class stored_cluster {
@@ -78,7 +82,7 @@ public:
     return {{"a", files_.file("a")}, {"b", files_.file("b")}, {"c", files_.file("c")}};
   }
 
-  /// A mirror or a cursor.
+  /// A mirror, a cursor, an archive, or an export from that.
   [[nodiscard]] std::string feed_file(const std::string& name) const {
     return files_.file("feed/" + name);
   }
@@ -481,6 +485,35 @@ void check_mirror_goes_on(const kept_nodes& nodes, const stored_cluster& stored)
   CHECK(mirror("SELECT value ->> 'job' FROM messages WHERE key = 'paying'") == "charge");
 }
 
+/// Runs `paxtor state` on the archive of `leave_archive` in make.sh, and returns its output.
+std::string read_archive(const marked& mark, const stored_cluster& stored, words args) {
+  args.insert(args.begin(), "state");
+  args.insert(args.end(), {"--from", stored.feed_file("past")});
+  const auto result = mark.run(args);
+  REQUIRE_MESSAGE(result.status == 0, result.err);
+  return result.out;
+}
+
+/// The archive reads as it did in the release, and takes a new moment from its upgraded cluster.
+void check_archive_goes_on(const kept_nodes& nodes, const stored_cluster& stored) {
+  const auto check_moment = [&](const std::string& moment) {
+    CAPTURE(moment);
+    const auto found = read_archive(nodes.mark, stored, {"export", "--at", moment});
+    const auto expected = text_of(stored.feed_file(moment + ".jsonl")) + '\n';
+    // The first line has a time.
+    CHECK(found.substr(found.find('\n')) == expected.substr(expected.find('\n')));
+  };
+  check_moment("latest");
+  REQUIRE(nodes.run("lock", {"upgraded", "--once", "monday", "--", "true"}).status == 0);
+  const auto archived = state(nodes, "archive", {stored.feed_file("past"), "--until-current"});
+  REQUIRE_MESSAGE(archived.status == 0, archived.err);
+  check_moment("oldest");
+  const auto changes = read_archive(nodes.mark, stored, {"changes", "--since", "oldest"});
+  for (const auto* change : {R"("opera": erased)", R"("sync": created)", R"("upgraded": created)"})
+    CHECK_MESSAGE(contains(changes, change), changes);
+  CHECK_MESSAGE(!contains(changes, "stadium"), changes);
+}
+
 /// make.sh stores all that it stores for 020fd0a6, and more.
 void check_shop_release(const kept_nodes& nodes, const shop_release& release) {
   check_020fd0a6(nodes);
@@ -521,6 +554,8 @@ void open_shop_release(const shop_release& release, const std::string& kind,
     }
     CHECK(contains(nodes.run("history", {"dropped"}).out, "drop "));
   }
+  if (release.has_archive)
+    check_archive_goes_on(nodes, stored);
   check_shop_release(nodes, release);
   // The level stays, so that the release can still open the directories.
   CHECK(nodes.run("status", {"--json"}).json()["level"] == release.level);
@@ -708,6 +743,50 @@ TEST_CASE("old data: an export of d251aed4") {
   check_saved_states(nodes);
   check_orders_go_on(nodes, release_0_6);
   check_stored_handles(nodes, false);
+}
+
+TEST_CASE("old data: 66717acd without a snapshot") {
+  open_shop_release(release_0_7, "log");
+}
+
+TEST_CASE("old data: 66717acd with its state in state.db") {
+  open_shop_release(release_0_7, "snapshot", "state.db");
+}
+
+TEST_CASE("old data: 66717acd after kill -9 with its state in state.db-wal") {
+  open_shop_release(release_0_7, "killed", "state.db-wal");
+}
+
+TEST_CASE("old data: a backup of 66717acd") {
+  const stored_cluster restored{"66717acd", marked{}};
+  check_shop_release(kept_nodes{{}, "node", restored.directories()}, release_0_7);
+}
+
+TEST_CASE("old data: an export of 66717acd") {
+  const kept_nodes nodes;
+  const auto imported = state(nodes, "import", {PAXTOR_ROOT "/test/compat/data/66717acd.jsonl"});
+  REQUIRE_MESSAGE(imported.status == 0, imported.err);
+  check_saved_states(nodes);
+  check_orders_go_on(nodes, release_0_7);
+  check_stored_handles(nodes, false);
+}
+
+TEST_CASE("old data: an archive of 66717acd rebuilds a cluster and undoes changes") {
+  const stored_cluster stored{"66717acd-killed"};
+  REQUIRE(std::filesystem::file_size(stored.feed_file("past-wal")) > 0);
+  const kept_nodes nodes;
+  const auto latest = nodes.files.write("latest", read_archive(nodes.mark, stored, {"export"}));
+  const auto imported = state(nodes, "import", {latest});
+  REQUIRE_MESSAGE(imported.status == 0, imported.err);
+  check_saved_states(nodes);
+  check_orders_go_on(nodes, release_0_7);
+  check_stored_handles(nodes, false);
+
+  const auto undone =
+    state(nodes, "import", {stored.feed_file("undo.jsonl"), "--overwrite", "--restart"});
+  REQUIRE_MESSAGE(undone.status == 0, undone.err);
+  CHECK(state(nodes, "get", {"opera", "--json"}).json()["schema"] == 2);
+  CHECK(state(nodes, "get", {"sync"}).status == 1);
 }
 
 TEST_CASE("old data: a backup of a migrated log restores the migrated state") {
