@@ -60,12 +60,7 @@ public:
       REQUIRE(eventually(in_time, [&] {
         return nodes_.run("members", {"move-leader", name}).status == 0;
       }));
-      std::map<std::string, std::string> found;
-      std::istringstream lines{run("export", {"cold/"})};
-      for (std::string line; std::getline(lines, line);)
-        if (const auto item = nlohmann::json::parse(line); item.contains("value"))
-          found[item["key"]] = item["value"];
-      CHECK((found == saved_));
+      CHECK((values_in(run("export", {"cold/"})) == saved_));
     }
   }
 
@@ -79,7 +74,7 @@ public:
     CHECK((nlohmann::json::parse(found) == nlohmann::json(saved_)));
   }
 
-  /// A leader of the release adds no moment, and does no harm to the next one.
+  /// A leader before 0.7.0 adds no moment, and does no harm to the next one.
   void check_archive(bool leader_is_old) const {
     const auto file = nodes_.files.file("archive");
     const auto result =
@@ -92,7 +87,27 @@ public:
             == run("get", {saved_.begin()->first}));
   }
 
+  /// The two builds take turns at adding a moment to one archive, and each reads the other's.
+  void check_shared_archive() {
+    const auto file = nodes_.files.file("archive");
+    std::string writer = released("paxtor");
+    std::string reader = PAXTOR_PROGRAM;
+    if (archive_turns_++ % 2 == 1)
+      writer.swap(reader);
+    (void)run("archive", {file, "--until-current"}, writer);
+    CHECK((values_in(run("export", {"cold/", "--from", file}, reader)) == saved_));
+  }
+
 private:
+  static std::map<std::string, std::string> values_in(const std::string& exported) {
+    std::map<std::string, std::string> found;
+    std::istringstream lines{exported};
+    for (std::string line; std::getline(lines, line);)
+      if (const auto item = nlohmann::json::parse(line); item.contains("value"))
+        found[item["key"]] = item["value"];
+    return found;
+  }
+
   void save_every(int step) {
     const std::string value(2000, static_cast<char>('a' + round_));
     std::string lines;
@@ -125,6 +140,7 @@ private:
   const kept_nodes& nodes_;
   std::map<std::string, std::string> saved_;
   int round_ = 0;
+  int archive_turns_ = 0;
 };
 
 /// How a voter ends before it starts with the other build.
@@ -352,8 +368,9 @@ void go_back_and_forth(
     cluster.upgrade(name);
 }
 
-/// `level`: the newest feature level of the release.
-void upgrade_with_state_on_disk(const std::string& version, std::uint64_t level) {
+/// `level`: the newest feature level of the release. `has_archive`: it has `state archive`.
+void upgrade_with_state_on_disk(const std::string& version, std::uint64_t level,
+                                bool has_archive = false) {
   mixed_cluster cluster{true};
   cold_states states{cluster.nodes()};
   mixed_hosts hosts{cluster.nodes()};
@@ -363,6 +380,8 @@ void upgrade_with_state_on_disk(const std::string& version, std::uint64_t level)
     states.check();
     if (level >= paxtor::registry::feed_level)
       states.check_mirror();
+    if (has_archive)
+      states.check_shared_archive();
     states.change();
     hosts.check_moves();
   };
@@ -370,13 +389,17 @@ void upgrade_with_state_on_disk(const std::string& version, std::uint64_t level)
 
   cluster.upgrade("a");
   const auto versions = cluster.status()["versions"];
-  CHECK(versions["a"] != version);
+  // This build has the latest release's version until the next one is begun.
+  const auto own_version = cluster.nodes().mark.run({"--version"}).out;
+  CHECK(own_version.starts_with("paxtor " + versions["a"].get<std::string>() + " "));
   CHECK(versions["b"] == version);
   // Each build leads voters of the other.
   for (const auto* leader : {"b", "a"}) {
     REQUIRE(cluster.run("members", {"move-leader", leader}).status == 0);
     cluster.check_progress();
-    if (level >= paxtor::registry::feed_level)
+    if (has_archive)
+      states.check_shared_archive();
+    else if (level >= paxtor::registry::feed_level)
       states.check_archive(std::string_view{leader} == "b");
     states.change();
     hosts.check_moves();
@@ -487,6 +510,10 @@ TEST_CASE("release upgrade: from 5a0aec43" * doctest::skip()) {
 
 TEST_CASE("release upgrade: from d251aed4" * doctest::skip()) {
   upgrade_with_state_on_disk("0.6.0", 4);
+}
+
+TEST_CASE("release upgrade: from 66717acd" * doctest::skip()) {
+  upgrade_with_state_on_disk("0.7.0", 4, true);
 }
 
 } // namespace release_upgrade_test
