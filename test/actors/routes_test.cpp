@@ -8,6 +8,7 @@
 
 #include <caf/io/basp_broker.hpp>
 #include <openssl/err.h>
+#include <sys/socket.h>
 
 #include "net/caf/remoting/bridged_broker.hpp"
 #include "net/caf/remoting/sealed_trailer.hpp"
@@ -34,16 +35,19 @@ bool arrives(const caf::actor& sender, const parcel& sent, manner how = manner::
   return is_answered(sent.name);
 }
 
-/// Makes a proxy for an actor whose handle the client has not got.
-caf::actor guess_handle(site& client, const caf::actor_addr& actor) {
+caf::io::basp_broker& program_broker_of(site& node) {
 #if CAF_VERSION_MAJOR < 1
   constexpr auto basp = caf::atom("BASP");
 #else
   constexpr auto basp = "BASP";
 #endif
-  const auto broker = client.system().middleman().named_broker<caf::io::basp_broker>(basp);
-  auto& proxies =
-    dynamic_cast<caf::io::basp_broker&>(*caf::actor_cast<caf::abstract_actor*>(broker)).proxies();
+  const auto broker = node.system().middleman().named_broker<caf::io::basp_broker>(basp);
+  return dynamic_cast<caf::io::basp_broker&>(*caf::actor_cast<caf::abstract_actor*>(broker));
+}
+
+/// Makes a proxy for an actor whose handle the client has not got.
+caf::actor guess_handle(site& client, const caf::actor_addr& actor) {
+  auto& proxies = program_broker_of(client).proxies();
   return caf::actor_cast<caf::actor>(proxies.get_or_put(actor.node(), actor.id()));
 }
 
@@ -360,6 +364,47 @@ TEST_CASE_FIXTURE(with_client, "routes: a program's port passes on infinities an
   const auto error = ask<int>(for_client, caf::get_atom_v).error;
   CHECK(to_string(error).find("no room") != std::string::npos);
   CHECK((error == caf::sec::runtime_error) == (paxtor::net::caf_version >= 10000));
+}
+
+TEST_CASE("routes: a connection works although it has the socket number of a closed one") {
+  bool member_calls = false;
+  SUBCASE("the member accepts both") {}
+  SUBCASE("the member opens both") {
+    member_calls = true;
+  }
+  journal::clear();
+  test::nodes cluster{1};
+  site member{&cluster, "member"};
+  std::array<site, 2> peers;
+  const auto desk = member.spawn("desk");
+  const std::array actors{peers[0].spawn("former"), peers[1].spawn("next")};
+  const auto port_of = [&](const caf::actor& actor) {
+    return *actor.home_system().middleman().publish(actor, 0, "127.0.0.1");
+  };
+  const std::array ports{port_of(desk), port_of(actors[0]), port_of(actors[1])};
+  auto& basp = program_broker_of(member).instance;
+  const auto connect = [&](std::size_t peer) {
+    auto& middleman = (member_calls ? member : peers[peer]).system().middleman();
+    const auto proxy = middleman.remote_actor("127.0.0.1", ports[member_calls ? peer + 1 : 0]);
+    REQUIRE(proxy);
+    REQUIRE(eventually([&] { return !!basp.tbl().lookup_direct(actors[peer].node()); }));
+    return *proxy;
+  };
+  const auto sockets_before = test::sockets();
+  REQUIRE(ask<double>(connect(0), 1.0, 2.0).ok());
+  give(desk, "former", guess_handle(member, actors[0].address()));
+  const auto down = "desk heard down of " + to_string(actors[0].address());
+  run_in(desk, [](auto* self, handle_map& handles) { self->monitor(handles["former"]); });
+
+  // As if one of CAF's workers were still reading the last message of the former peer.
+  const auto last_message = basp.queue().new_id();
+  ::shutdown(static_cast<int>(basp.tbl().lookup_direct(actors[0].node())->id()), SHUT_RDWR);
+  REQUIRE(eventually([&] { return test::sockets() <= sockets_before; }));
+  const auto proxy = connect(1);
+  CHECK_FALSE(journal::has(down));
+  basp.queue().drop(nullptr, last_message);
+  CHECK(journal::awaits(down));
+  CHECK(ask<double>(proxy, 1.0, 2.0).value == 0.5);
 }
 
 TEST_CASE_FIXTURE(three_members,

@@ -75,10 +75,7 @@ public:
       [this](read_again_atom, caf::io::connection_handle connection) {
         read_waiting(connection, true);
       },
-      [this](const caf::io::connection_closed_msg& closed) {
-        read_waiting(closed.handle, false);
-        leave_to_caf();
-      },
+      [this](const caf::io::connection_closed_msg& closed) { on_closed(closed.handle); },
       [this](caf::monitor_atom, const handle& proxy) { on_new_proxy(proxy); },
       // `remote_lookup` and `remote_spawn`.
       [this](caf::forward_atom, const caf::node_id& node, server_name,
@@ -358,6 +355,20 @@ private:
     await_header(data.handle);
   }
 
+  /// CAF forgets a closed connection only after its last messages are delivered. But its handle is
+  /// the socket's number, which a new connection can have by then. That one would get the old
+  /// peer's messages, and then lose its route. So the old route waits under a handle of its own.
+  void on_closed(caf::io::connection_handle connection) {
+    read_waiting(connection, false);
+    if (const auto peer = instance.tbl().erase_direct(connection)) {
+      const auto retired = caf::io::connection_handle::from_int(++last_retired_handle_);
+      instance.tbl().add_direct(retired, peer);
+      enqueue_in_order(ctrl(), make_anonymous_element(caf::delete_atom_v, retired));
+    }
+    connection_cleanup(connection, caf::sec::none);
+    std::erase_if(awaited_in_vain_, [&](const auto& wait) { return wait.first == connection; });
+  }
+
   /// The peer may have a handle from another gateway, and be faster than what follows from that:
   /// the notice that puts an instance into CAF's registry, or this node's wire to the actor's node.
   bool is_early(caf::io::connection_handle connection, const frame_header& header,
@@ -565,6 +576,8 @@ private:
   std::set<std::pair<caf::io::connection_handle, caf::actor_id>> awaited_in_vain_;
   /// The peer from which a sender of a third node has come: the recent ones, and the older ones.
   std::array<std::map<actor_ids, caf::node_id>, 2> ways_back_;
+  /// Above the number of any socket.
+  std::int64_t last_retired_handle_ = INT32_MAX;
   weak_timer timer_;
   proxy_census own_proxies_;
 };
