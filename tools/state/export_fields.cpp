@@ -26,7 +26,7 @@ void refuse_line(const std::string& why) {
   throw failure{why, exit_usage};
 }
 
-const std::string& string_field(const std::string& name, const nlohmann::json& field) {
+std::string string_field(const std::string& name, const nlohmann::json& field) {
   if (!field.is_string())
     refuse_line('"' + name + "\" must be a string");
   return field.get_ref<const std::string&>();

@@ -17,7 +17,7 @@ namespace paxtor::tools {
 [[nodiscard]] std::optional<nlohmann::json> exact_plain_value(const std::string& bytes);
 
 [[noreturn]] void refuse_line(const std::string& why);
-[[nodiscard]] const std::string& string_field(const std::string& name, const nlohmann::json& field);
+[[nodiscard]] std::string string_field(const std::string& name, const nlohmann::json& field);
 [[nodiscard]] std::string hex_field(const std::string& name, const nlohmann::json& field);
 /// Reads what `to_string(wall_time)` writes, also without the milliseconds.
 [[nodiscard]] std::optional<wall_time> time_field(const std::string& name,

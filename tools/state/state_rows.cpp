@@ -69,7 +69,7 @@ std::string checked_text(const result<std::string>& text) {
 /// Returns the name and the bytes of its part.
 std::pair<std::string, std::string> read_map_line(const stored_state& state, const json& line) {
   require_fields(line, {"map", "row", line.contains("bytes") ? "bytes" : "value"}, {"schema"});
-  const auto& map = string_field("map", line["map"]);
+  const auto map = string_field("map", line["map"]);
   if (const auto why = session::check_short_name(map); !why.empty())
     refuse_line(why);
   const auto schema = line.value("schema", json(state.schema));
