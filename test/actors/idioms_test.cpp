@@ -419,7 +419,7 @@ const idiom idioms[] = {
      caf::actor sender;
      s.self->request(s.handle, patience, 1)
        .receive([&](int) { sender = caf::actor_cast<caf::actor>(s.self->current_sender()); },
-                [](const caf::error&) {});
+                ::test::only_note_error);
      CHECK(wait<int>(s.self->request(sender, patience, 2)).value == 3);
      return sender == s.handle;
    },
@@ -606,7 +606,7 @@ TEST_CASE("idioms: a reply comes from the handle that was asked, also if nobody 
     bool is_from_handle = false;
     home->api.request_retrying(at.self, at.handle, patience, 1)
       .receive([&](int) { is_from_handle = at.self->current_sender() == at.handle; },
-               [](const caf::error&) {});
+               ::test::only_note_error);
     CHECK(is_from_handle);
   }
 }

@@ -56,7 +56,10 @@ TEST_CASE("a lock keeps actors of three nodes apart") {
               inside->fetch_sub(1);
               ++*total;
             },
-            [=](const caf::error&) { ++*wrong; });
+            [=](const caf::error& error) {
+              test::note_error(error);
+              ++*wrong;
+            });
       });
     }
   CHECK(eventually([&] { return *total + *wrong == 3 * per_node; }));
@@ -234,7 +237,7 @@ TEST_CASE("with_lock runs a function under the lock and answers what it returns"
     auto ran = std::make_shared<std::atomic<bool>>(false);
     auto answered = false;
     a.api.with_lock(self, "k", [ran](const grant&) { *ran = true; })
-      .receive([&] { answered = true; }, [](const caf::error&) {});
+      .receive([&] { answered = true; }, ::test::only_note_error);
     CHECK(answered);
     CHECK(*ran);
   }

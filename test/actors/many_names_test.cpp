@@ -56,7 +56,11 @@ std::size_t ask_all(node& on, const std::vector<caf::actor>& handles) {
   const auto asker = on.sys->spawn([&](caf::event_based_actor* self) {
     for (const auto& one : handles)
       self->request(one, patience, inc_atom::value, 1)
-        .then([&](int) { ++answered; }, [&](const caf::error&) { ++failed; });
+        .then([&](int) { ++answered; },
+              [&](const caf::error& error) {
+                test::note_error(error);
+                ++failed;
+              });
   });
   CHECK(eventually([&] { return answered + failed == handles.size(); }));
   return answered;

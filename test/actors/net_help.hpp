@@ -29,6 +29,7 @@
 #include "net/links/hub.hpp"
 #include "net/links/peer_table.hpp"
 #include "test/actors/authority.hpp"
+#include "test/actors/request_errors.hpp"
 #include "test/support/eventually.hpp"
 #include "test/support/processes/ports.hpp"
 
@@ -190,7 +191,7 @@ inline nlohmann::json status_of(linked_node& one) {
   caf::scoped_actor self{one.system()};
   self->request(one.hub, 5s, net::status_atom::value)
     .receive([&](const net::hub_counters& counters) { result = counters; },
-             [](const caf::error&) {});
+             ::test::only_note_error);
   return result;
 }
 

@@ -101,7 +101,7 @@ public:
   void ask(const caf::actor& whom) {
     caf::scoped_actor self{here, true};
     self->request(whom, 10s, net::status_atom::value)
-      .receive([](const std::string&) {}, [](const caf::error&) { FAIL("no answer"); });
+      .receive([](const std::string&) {}, [](const caf::error& error) { FAIL(describe(error)); });
     auto* asked = dynamic_cast<caf::scheduled_actor*>(caf::actor_cast<caf::abstract_actor*>(whom));
     REQUIRE(eventually([&] { return asked->mailbox().blocked(); }));
   }

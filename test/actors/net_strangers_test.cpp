@@ -69,7 +69,7 @@ TEST_CASE("strangers: a hello cannot speak for another node or voter") {
     std::uint64_t count = 0;
     self->request(a.hub, 5s, paxtor::net::status_atom::value)
       .receive([&](const paxtor::net::hub_counters& counters) { count = counters.bad_frames; },
-               [](const caf::error&) {});
+               ::test::only_note_error);
     return count;
   };
   auto forged = hello_of("z", 3);

@@ -130,7 +130,10 @@ owner::owner(node& on, const paxtor::keys& what, const paxtor::lock_options& opt
     : on_(on), state_(std::make_shared<state>()) {
   auto api = on.api;
   actor_ = on.sys->spawn([=, known = state_](caf::event_based_actor* self) -> caf::behavior {
-    auto failed = [known](const caf::error& err) { known->set({{}, paxtor::code_of(err), err}); };
+    auto failed = [known](const caf::error& err) {
+      note_error(err);
+      known->set({{}, paxtor::code_of(err), err});
+    };
     api.lock(self, what, options)
       .then(
         [known](const paxtor::grant& held) {

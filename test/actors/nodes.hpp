@@ -19,6 +19,7 @@
 #include <paxtor/paxtor.hpp>
 
 #include "test/actors/caf_help.hpp"
+#include "test/actors/request_errors.hpp"
 #include "test/support/eventually.hpp"
 #include "test/support/processes/ports.hpp"
 
@@ -167,6 +168,7 @@ outcome<T> wait(Request request) {
   outcome<T> result;
   request.receive([&](const T& value) { result.value = value; },
                   [&](caf::error& err) {
+                    note_error(err);
                     result.code = paxtor::code_of(err);
                     result.error = std::move(err);
                   });

@@ -16,6 +16,7 @@
 #include "actors/singleton/name_table.hpp"
 #include "actors/singleton/singleton_proxy.hpp"
 #include "test/actors/caf_help.hpp"
+#include "test/actors/request_errors.hpp"
 #include "test/actors/seen.hpp"
 
 #if CAF_VERSION_MAJOR >= 1
@@ -120,7 +121,7 @@ struct fixture {
     caf::scoped_actor self{sys};
     std::vector<int> result;
     self->request(from, caf::infinite, caf::get_atom_v)
-      .receive([&](const std::vector<int>& all) { result = all; }, [](const caf::error&) {});
+      .receive([&](const std::vector<int>& all) { result = all; }, ::test::only_note_error);
     return result;
   }
 };

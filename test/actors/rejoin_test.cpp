@@ -84,7 +84,7 @@ TEST_CASE("leave, then join: an answer of the agent that somebody keeps does not
   caf::scoped_actor self{*x.sys};
   x.api.get(self, "bucket", "key")
     .receive([&](const paxtor::document&) { agent = self->current_sender(); },
-             [](const caf::error&) {});
+             ::test::only_note_error);
   REQUIRE(agent);
   x.api.leave();
   const auto again = paxtor::join(*x.sys, options);
@@ -111,7 +111,7 @@ TEST_CASE("a node does not end while its agent is too busy to say that no owner 
         [&](const paxtor::document&) {
           agent = caf::actor_cast<caf::actor>(self->current_sender());
         },
-        [](const caf::error&) {});
+        ::test::only_note_error);
   }
   REQUIRE(agent);
   const obstacle way;

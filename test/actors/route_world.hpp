@@ -172,7 +172,8 @@ inline void post(const caf::actor& actor, const parcel& original, manner how = m
       sent.handle = handles.contains(sent.handle_name) ? handles[sent.handle_name]
                                                        : caf::actor_cast<caf::actor>(self);
     const auto on_reply = [](const parcel& reply) { journal::note(reply.name + " was answered"); };
-    const auto on_error = [name = sent.name](const caf::error&) {
+    const auto on_error = [name = sent.name](const caf::error& error) {
+      test::note_error(error);
       journal::note(name + " failed");
     };
     // A timeout would keep the actor alive.

@@ -266,7 +266,7 @@ TEST_CASE("a request whose sender has ended while it waited is dropped and count
   auto request = self->request(handle, caf::infinite, caf::get_atom_v);
   f.proxy_of(handle)->connect(caf::actor_cast<caf::strong_actor_ptr>(target));
   std::vector<int> got;
-  request.receive([&](const std::vector<int>& all) { got = all; }, [](const caf::error&) {});
+  request.receive([&](const std::vector<int>& all) { got = all; }, ::test::only_note_error);
   CHECK(got == std::vector<int>{0, 1});
   CHECK(f.table->dropped() == 1);
 }

@@ -40,7 +40,7 @@ bool spawn_server_answers(rogue& peer, caf::actor_id number) {
   self->request(peer.victim(number), patience, caf::sys_atom_v, caf::get_atom_v, "info")
     .receive([&](caf::ok_atom, const std::string&, const caf::strong_actor_ptr&,
                  const std::string&) { answered = true; },
-             [](const caf::error&) {});
+             ::test::only_note_error);
   return answered;
 }
 

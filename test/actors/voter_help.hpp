@@ -97,7 +97,7 @@ public:
     caf::scoped_actor self{*system_};
     self->request(handles_.supervisor, 5s, net::status_atom::value)
       .receive([&](const actors::voter_counters& counters) { result = counters; },
-               [&](const caf::error&) {});
+               ::test::only_note_error);
     return result;
   }
 

@@ -56,7 +56,7 @@ TEST_CASE("written_for: a reply comes from the instance up to 0.4, and then from
       caf::actor sender;
       self->request(handle, patience, inc_atom::value, 1)
         .receive([&](int) { sender = caf::actor_cast<caf::actor>(self->current_sender()); },
-                 [](const caf::error&) { FAIL("no reply"); });
+                 [](const caf::error& error) { FAIL(paxtor::describe(error)); });
       if (!is_old) {
         CHECK((name != "n3" || sender == handle));
         continue;
