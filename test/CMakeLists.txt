@@ -18,10 +18,11 @@ include(sim/library.cmake)
 
 paxtor_tests(paxtor-unit-tests DIR unit OPTIMIZED paxos_random_test.cpp
              LINK paxtor_ground paxtor_storage paxtor::sqlite ${CMAKE_DL_LIBS})
+set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES "${CMAKE_CURRENT_SOURCE_DIR}/unit/long_tests.cmake")
 paxtor_tests(paxtor-actor-tests DIR actors CAF LINK paxtor_testing ${CMAKE_DL_LIBS})
 paxtor_link_first(paxtor-unit-tests paxtor_core paxtor_storage paxtor_ground)
 paxtor_link_first(paxtor-actor-tests paxtor_core paxtor_actors)
-target_sources(paxtor-actor-tests PRIVATE unit/failing_calls.cpp)
+target_sources(paxtor-actor-tests PRIVATE unit/failing_calls.cpp support/processes/tcp_relay.cpp)
 target_compile_definitions(paxtor-actor-tests PRIVATE "PAXTOR_ROOT=\"${PROJECT_SOURCE_DIR}\"")
 # The modules that a program may load beside Paxtor, if this CAF has them.
 foreach(module IN ITEMS net openssl)
@@ -58,7 +59,7 @@ endif()
 set_property(SOURCE actors/main.cpp PROPERTY SKIP_UNITY_BUILD_INCLUSION ON)
 
 paxtor_tests(paxtor-http-tests DIR actors/http CAF LINK paxtor_testing)
-target_sources(paxtor-http-tests PRIVATE actors/nodes.cpp)
+target_sources(paxtor-http-tests PRIVATE actors/nodes.cpp actors/request_errors.cpp)
 target_compile_definitions(paxtor-http-tests PRIVATE "PAXTOR_ROOT=\"${PROJECT_SOURCE_DIR}\"")
 
 if(PAXTOR_BUILD_TOOLS)

@@ -1,18 +1,10 @@
 // Cuts: the network swallows everything for a while, and nobody gets a FIN or a reset.
 
 #include <atomic>
-#include <set>
 #include <string>
-#include <thread>
-#include <vector>
-
-#include <arpa/inet.h>
-#include <netinet/in.h>
-#include <poll.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "test/actors/net_help.hpp"
+#include "test/support/processes/tcp_relay.hpp"
 
 namespace net_silence_test {
 
@@ -21,126 +13,8 @@ using namespace paxtor::test;
 
 namespace {
 
-sockaddr_in loopback(std::uint16_t port) {
-  sockaddr_in result{};
-  result.sin_family = AF_INET;
-  result.sin_port = htons(port);
-  result.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  return result;
-}
-
-/// Passes bytes on between whoever connects to it and `to`; while it is cut it swallows them, and
-/// takes no connections on.
-class relay {
-public:
-  explicit relay(std::uint16_t to) : to_(to) {
-    listener_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    auto here = loopback(0);
-    REQUIRE(::bind(listener_, reinterpret_cast<sockaddr*>(&here), sizeof(here)) == 0);
-    REQUIRE(::listen(listener_, 16) == 0);
-    socklen_t size = sizeof(here);
-    ::getsockname(listener_, reinterpret_cast<sockaddr*>(&here), &size);
-    port_ = ntohs(here.sin_port);
-    thread_ = std::thread{[this] { run(); }};
-  }
-
-  ~relay() {
-    stop_ = true;
-    thread_.join();
-    for (auto [x, y] : pairs_) {
-      ::close(x);
-      ::close(y);
-    }
-    ::close(listener_);
-  }
-
-  [[nodiscard]] std::uint16_t port() const { return port_; }
-  void cut(bool on) { cut_ = on; }
-  /// Keeps back what `to` says after it has taken a call.
-  void hold(bool on) { hold_ = on; }
-  [[nodiscard]] bool holds_something() const { return holds_something_; }
-
-private:
-  void run() {
-    while (!stop_) {
-      std::vector<pollfd> waits;
-      if (!cut_)
-        waits.push_back({listener_, POLLIN, 0});
-      for (auto [x, y] : pairs_) {
-        waits.push_back({x, POLLIN, 0});
-        waits.push_back({y, POLLIN, 0});
-      }
-      ::poll(waits.data(), waits.size(), 5);
-      std::size_t at = 0;
-      auto fresh = !cut_ && !waits.empty() && waits[0].fd == listener_;
-      if (fresh && waits[at++].revents != 0)
-        take_one();
-      std::vector<std::pair<int, int>> still;
-      for (std::size_t i = 0; i < pairs_.size(); ++i) {
-        auto [x, y] = pairs_[i];
-        auto known = at + 2 * i + 1 < waits.size();
-        auto alive =
-          !known || (pass(x, y, waits[at + 2 * i]) && pass_back(y, x, waits[at + 2 * i + 1]));
-        if (alive) {
-          still.push_back(pairs_[i]);
-        } else {
-          ::close(x);
-          ::close(y);
-        }
-      }
-      pairs_ = std::move(still);
-    }
-  }
-
-  void take_one() {
-    auto x = ::accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC);
-    auto y = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    auto there = loopback(to_);
-    if (x < 0 || ::connect(y, reinterpret_cast<sockaddr*>(&there), sizeof(there)) != 0) {
-      ::close(x);
-      ::close(y);
-      return;
-    }
-    pairs_.emplace_back(x, y);
-    taken_.erase(y);
-  }
-
-  bool pass_back(int from, int to, const pollfd& seen) {
-    if (seen.revents == 0 || taken_.insert(from).second || !hold_)
-      return pass(from, to, seen);
-    holds_something_ = true;
-    std::this_thread::sleep_for(2ms);
-    return true;
-  }
-
-  /// False: one side has closed, and the other may know (not during a cut).
-  bool pass(int from, int to, const pollfd& seen) const {
-    if (seen.revents == 0)
-      return true;
-    char buffer[65536];
-    if (cut_) {
-      // Neither data nor ends get through; what is swallowed is lost, as in a network that never
-      // heals this connection.
-      return ::recv(from, buffer, sizeof(buffer), MSG_DONTWAIT) != 0 || (::usleep(2000), true);
-    }
-    auto got = ::recv(from, buffer, sizeof(buffer), MSG_DONTWAIT);
-    if (got <= 0)
-      return got < 0 && errno == EAGAIN;
-    return ::send(to, buffer, static_cast<std::size_t>(got), MSG_NOSIGNAL) == got;
-  }
-
-  std::uint16_t to_;
-  int listener_ = -1;
-  std::uint16_t port_ = 0;
-  std::atomic<bool> cut_ = false;
-  std::atomic<bool> hold_ = false;
-  std::atomic<bool> holds_something_ = false;
-  std::atomic<bool> stop_ = false;
-  /// The sockets to `to` on which it has taken the call.
-  std::set<int> taken_;
-  std::vector<std::pair<int, int>> pairs_;
-  std::thread thread_;
-};
+using tools::tcp_relay;
+using verdict = tcp_relay::verdict;
 
 constexpr auto silence = 1500ms;
 
@@ -157,14 +31,21 @@ std::string some_frame() {
 TEST_CASE(
   "silence: a cut takes the link down on both sides, and it is back soon after the network is") {
   linked_node a{hello_of("a", 1), {}, {}, notices_silence};
-  relay between{a.listen()};
+  std::atomic<bool> is_cut = false;
+  const auto swallow = [&](const tcp_relay::chunk& chunk) {
+    if (!is_cut)
+      return verdict::pass;
+    // New connections and the ends of old ones get through after the cut.
+    return chunk.is_first || chunk.bytes.empty() ? verdict::hold : verdict::drop;
+  };
+  const tcp_relay between{a.listen(), swallow};
   linked_node b{hello_of("b", 2), {{"a", at(between.port())}}, {}, notices_silence};
   REQUIRE(eventually([&] { return a.linked_with(2) && b.linked_with(1); }));
   for (int round = 1; round <= 3; ++round) {
-    between.cut(true);
+    is_cut = true;
     // CAF by itself would not notice.
     REQUIRE(eventually([&] { return a.peers->all().empty() && b.peers->all().empty(); }));
-    between.cut(false);
+    is_cut = false;
     REQUIRE(eventually([&] { return a.linked_with(2) && b.linked_with(1); }));
     auto before = a.frames->count("frame");
     REQUIRE(b.peers->to_node(node_id{1}, net::peer_table::wrap(some_frame())));
@@ -187,12 +68,20 @@ TEST_CASE("silence: a hello that changes while two calls cross reaches the peer"
   auto of_b = hello_of("b", 2);
   of_b.voter = voter_id{22};
   linked_node a{of_a};
-  relay between{a.listen()};
-  between.hold(true);
+  std::atomic<bool> holds = true;
+  std::atomic<bool> has_held = false;
+  // Keeps back what a says after it has taken the call.
+  const auto hold_answers = [&](const tcp_relay::chunk& chunk) {
+    if (!holds || !chunk.is_answer || chunk.is_first)
+      return verdict::pass;
+    has_held = true;
+    return verdict::hold;
+  };
+  const tcp_relay between{a.listen(), hold_answers};
   linked_node b{of_b, {{"a", at(between.port())}}, {}, [](net::hub_options& options) {
                   options.dial_timeout = 60s;
                 }};
-  REQUIRE(eventually([&] { return between.holds_something(); }));
+  REQUIRE(eventually([&] { return has_held.load(); }));
   // It stands for the call of a, which a gives up because b has the smaller id.
   linked_node crossing{of_a, {{"b", at(b.listen())}}};
   REQUIRE(eventually([&] { return b.linked_with(3); }));
@@ -208,7 +97,7 @@ TEST_CASE("silence: a hello that changes while two calls cross reaches the peer"
     crossing.stop();
     REQUIRE(eventually([&] { return b.notes->has("down", "a"); }));
   }
-  between.hold(false);
+  holds = false;
   CHECK(eventually([&] { return knows_voters(a); }));
 }
 

@@ -3,22 +3,16 @@
 /// \file
 /// A relay in front of a node. It stalls, resets or damages connections when a test says so.
 
-#include <netinet/in.h>
-#include <netinet/tcp.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
-#include <array>
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <functional>
-#include <mutex>
 #include <span>
-#include <thread>
 #include <vector>
 
 #include "net/transport/link.hpp"
 #include "test/actors/nodes.hpp"
+#include "test/support/processes/tcp_relay.hpp"
 
 namespace test {
 
@@ -27,28 +21,7 @@ public:
   /// Sees the bytes of wires, and may change them.
   using wire_tap = std::function<void(std::span<char> chunk, bool is_answer)>;
 
-  explicit tcp_line(wire_tap tap = {}) : tap_(std::move(tap)) {
-    const auto door = address_of(ports_[0]);
-    REQUIRE(::bind(listener_, reinterpret_cast<const sockaddr*>(&door), sizeof door) == 0);
-    REQUIRE(::listen(listener_, 64) == 0);
-    acceptor_ = std::thread{[this] { accept_all(); }};
-  }
-
-  tcp_line(const tcp_line&) = delete;
-  tcp_line& operator=(const tcp_line&) = delete;
-
-  ~tcp_line() {
-    is_stalled = holds_wire_answers = holds_ends = false;
-    wires_stall_at = SIZE_MAX;
-    ::shutdown(listener_, SHUT_RDWR);
-    acceptor_.join();
-    reset();
-    for (auto& thread : pumps_)
-      thread.join();
-    for (const int fd : sockets_)
-      ::close(fd);
-    ::close(listener_);
-  }
+  explicit tcp_line(wire_tap tap = {}) : tap_(std::move(tap)) {}
 
   /// Other nodes then call that node through this line. Its own calls stay direct.
   [[nodiscard]] auto in_front() const {
@@ -58,11 +31,7 @@ public:
     };
   }
 
-  void reset() {
-    const std::lock_guard guard{mutex_};
-    for (const int fd : sockets_)
-      ::shutdown(fd, SHUT_RDWR);
-  }
+  void reset() { relay_.disconnect_all(); }
 
   std::atomic<bool> is_stalled = false;
   /// The node takes wires, but their callers do not hear so yet.
@@ -78,65 +47,41 @@ public:
   std::atomic<std::size_t> wires_stall_at = SIZE_MAX;
 
 private:
-  static sockaddr_in address_of(std::uint16_t port) {
-    return {AF_INET, htons(port), {htonl(INADDR_LOOPBACK)}, {}};
+  using relay = paxtor::tools::tcp_relay;
+
+  sockaddr_in route() {
+    const auto target = relay::loopback(refuses_calls ? 0 : ports_[1]);
+    ++calls;
+    return target;
   }
 
-  void accept_all() {
-    const auto goal = address_of(ports_[1]);
-    for (int near = 0; (near = ::accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC)) >= 0;
-         ++calls) {
-      const int far = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-      if (refuses_calls
-          || ::connect(far, reinterpret_cast<const sockaddr*>(&goal), sizeof goal) != 0) {
-        ::close(near);
-        ::close(far);
-        continue;
-      }
-      const std::lock_guard guard{mutex_};
-      sockets_.insert(sockets_.end(), {near, far});
-      const auto is_wire = std::make_shared<std::atomic<bool>>(false);
-      pumps_.emplace_back([=, this] { pump(near, far, false, *is_wire); });
-      pumps_.emplace_back([=, this] { pump(far, near, true, *is_wire); });
+  relay::verdict judge(const relay::chunk& chunk) {
+    using enum relay::verdict;
+    if (chunk.bytes.empty())
+      return holds_ends ? hold : pass;
+    const bool is_wire = chunk.greeting.starts_with(paxtor::net::users_preamble);
+    if (is_wire && refuses_wires)
+      return disconnect;
+    if (is_wire && chunk.is_answer && chunk.bytes.front() == paxtor::net::welcome
+        && holds_wire_answers) {
+      has_held_answer = true;
+      return hold;
     }
-  }
-
-  void pump(int from, int to, bool is_answer, std::atomic<bool>& is_wire) {
-    const int on = 1;
-    ::setsockopt(to, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    std::array<char, 16384> buffer{};
-    for (ssize_t got = 0; (got = ::recv(from, buffer.data(), buffer.size(), 0)) > 0;) {
-      const std::string_view text{buffer.data(), static_cast<std::size_t>(got)};
-      if (text.starts_with(paxtor::net::users_preamble))
-        is_wire = true;
-      if (is_wire && refuses_wires)
-        break;
-      const bool is_welcome = is_answer && is_wire && text.front() == paxtor::net::welcome;
-      for (; is_welcome && holds_wire_answers; std::this_thread::sleep_for(2ms))
-        has_held_answer = true;
-      while (is_stalled || (is_wire && !is_answer && bytes > wires_stall_at))
-        std::this_thread::sleep_for(2ms);
-      if (is_answer && !is_wire && damages_link_answers)
-        buffer.fill('\xff');
-      if (is_wire && tap_)
-        tap_({buffer.data(), text.size()}, is_answer);
-      bytes += text.size();
-      if (::send(to, text.data(), text.size(), MSG_NOSIGNAL) != got)
-        break;
-    }
-    while (holds_ends)
-      std::this_thread::sleep_for(2ms);
-    ::shutdown(to, SHUT_RDWR);
+    if (is_stalled || (is_wire && !chunk.is_answer && bytes > wires_stall_at))
+      return hold;
+    if (chunk.is_answer && !is_wire && damages_link_answers)
+      std::ranges::fill(chunk.bytes, '\xff');
+    if (is_wire && tap_)
+      tap_(chunk.bytes, chunk.is_answer);
+    bytes += chunk.bytes.size();
+    return pass;
   }
 
   wire_tap tap_;
   /// The line's, and the node's.
   std::vector<std::uint16_t> ports_ = free_ports(2);
-  int listener_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  std::mutex mutex_;
-  std::vector<int> sockets_;
-  std::vector<std::thread> pumps_;
-  std::thread acceptor_;
+  relay relay_{relay::loopback(ports_[0]), [this](int, int) { return route(); },
+               [this](const relay::chunk& chunk) { return judge(chunk); }};
 };
 
 } // namespace test

@@ -12,9 +12,9 @@
 #include <paxtor/durable.hpp>
 
 #include "test/bench/commands.hpp"
-#include "test/bench/delay_proxy.hpp"
 #include "test/bench/kills.hpp"
 #include "test/bench/place.hpp"
+#include "test/support/processes/tcp_relay.hpp"
 #include "tools/cli/exit_status.hpp"
 
 namespace paxtor::tools {
@@ -157,7 +157,7 @@ json measure_distance(const succession_args& args, int voters, int round_trip_ms
   auto least_lease = milliseconds::max();
   std::uint64_t fences = 0;
   for (int run = 0; run < args.runs; ++run) {
-    std::list<delay_proxy> proxies;
+    std::list<tcp_relay> relays;
     // The ttl must also cover the loss of a whole machine, which no guardian reports.
     test_cluster nodes{
       voter_names(voters),
@@ -165,7 +165,10 @@ json measure_distance(const succession_args& args, int voters, int round_trip_ms
       -1,
       args.store.under(),
       [&](const std::string& address) {
-        return proxies.emplace_back(address, milliseconds{round_trip_ms}).address();
+        const auto port = std::stoi(address.substr(address.rfind(':') + 1));
+        auto& relay = relays.emplace_back(static_cast<std::uint16_t>(port));
+        relay.set_speed({.delay = round_trip_ms * std::chrono::microseconds{500}});
+        return "127.0.0.1:" + std::to_string(relay.port());
       }};
     const auto here = join_test_cluster(nodes, args.ttl, [](caf::actor_system_config& config) {
       add_durable_type(config, "saved-counter", make_saved_counter);

@@ -81,7 +81,9 @@ crew::crew(std::vector<machine> machines, bool tls, const storm_options& options
         return start_program(machines_[operator_commands_++ % machines_.size()], command);
       }) {
   build_lan(machines_);
-  relay_ = std::make_unique<relay>(machines_);
+  for (const auto& host : machines_)
+    if (host.relayed)
+      relays_[host.name] = start_relay(host);
   for (const auto& one : machines_) {
     auto& made = *nodes_.emplace_back(std::make_unique<node>(one, setup_, voters_, events_));
     if (!one.voter())
@@ -189,8 +191,8 @@ void crew::apply() {
       set_rules(one, rules);
     now = std::move(rules);
     if (one.relayed) {
-      relay_->delay(one.name, milliseconds{delays[one.name]});
-      relay_->throttle(one.name, rates[one.name]);
+      relays_.at(one.name)->set_speed(
+        {.jitter = milliseconds{delays[one.name]}, .kb_per_second = rates[one.name]});
     }
   }
   while (hogs_.size() > hogs)
@@ -307,7 +309,8 @@ void crew::count(report& out) const {
       out.no_disk = one->no_disk();
   }
   out.faults["full quota"] = operator_.times_lowered();
-  out.relayed_bytes = relay_->bytes();
+  for (const auto& [name, relay] : relays_)
+    out.relayed_bytes += relay->forwarded_bytes();
 }
 
 std::unique_ptr<tools::process> crew::start_program(const machine& at,

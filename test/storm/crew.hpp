@@ -74,7 +74,7 @@ private:
   setup setup_;
   std::string voters_;
   journal events_;
-  std::unique_ptr<relay> relay_;
+  std::map<std::string, std::unique_ptr<tools::tcp_relay>> relays_;
   wires wires_;
   std::vector<std::unique_ptr<node>> nodes_;
   std::vector<running> faults_;
