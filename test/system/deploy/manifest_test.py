@@ -15,7 +15,7 @@ class ManifestTest(unittest.TestCase):
         self.assertEqual((budget["maxUnavailable"], budget["selector"]), (1, VOTERS["selector"]))
 
     def test_a_voter_requests_the_memory_that_the_default_quota_needs_below_level_2(self) -> None:
-        page = (ROOT / "CHANGELOG.md").read_text()
+        page = (ROOT / "docs/operate/upgrade-notes.md").read_text()
         self.assertIn("in memory, and needs up to ten times the quota", page)
         quota = re.search(r"The quota stays as it was, (\d+) MiB by default", page)[1]
         (container,) = VOTERS["template"]["spec"]["containers"]
