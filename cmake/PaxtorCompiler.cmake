@@ -33,6 +33,15 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     -Wno-maybe-uninitialized -Wno-stringop-overflow -Wno-restrict -Wno-array-bounds)
 endif()
 
+if(CMAKE_BUILD_TYPE STREQUAL "Quick")
+  # Unoptimized objects have a section for each of some 100,000 functions, and GNU ld is slow with those.
+  include(CheckLinkerFlag)
+  check_linker_flag(CXX -fuse-ld=lld PAXTOR_HAS_LLD)
+  if(PAXTOR_HAS_LLD)
+    target_link_options(paxtor_options INTERFACE -fuse-ld=lld)
+  endif()
+endif()
+
 if(PAXTOR_SANITIZE)
   # Our own code only: CAF comes as it is from the system. test/support/sanitizers/README.md says what that takes.
   set(paxtor_sanitizer_options -fsanitize=${PAXTOR_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)

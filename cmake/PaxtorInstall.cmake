@@ -1,6 +1,11 @@
 # cmake --install: libraries, the public headers and the package that find_package(paxtor) reads.
 include(CMakePackageConfigHelpers)
 
+if(PROJECT_IS_TOP_LEVEL AND CMAKE_BUILD_TYPE STREQUAL "Quick")
+  install(CODE [[message(FATAL_ERROR "This build is not optimized. Install Paxtor with ./tools/install")]]
+          ALL_COMPONENTS)
+endif()
+
 set(paxtor_package_dir "${CMAKE_INSTALL_LIBDIR}/cmake/paxtor")
 get_property(paxtor_libraries GLOBAL PROPERTY PAXTOR_LIBRARIES)
 

@@ -10,7 +10,7 @@ cd "$work"
 # A project with the real script and the real CTest, which installs and builds nothing.
 mkdir -p tools/lib build
 cp "$root/tools/check" tools/
-cp "$root"/tools/lib/{test_results.py,inputs.sh} tools/lib/
+cp "$root"/tools/lib/{test_results.py,repeat_tests.py,inputs.sh} tools/lib/
 cat >tools/lib/setup.sh <<'SH'
 say() { echo "$*"; }
 quietly() { "${@:2}" >/dev/null 2>&1; }
@@ -44,9 +44,20 @@ expect 0 '1 passed, 0 failed' ''
 
 add_test 'a <skip>' 0 "$skip$success"
 expect 0 '1 passed, 0 failed, 1 skipped' 'Skipped: a <skip> (needs root)'
-expect 0 '1 passed, 0 failed, 1 skipped' $'already (1 tests)\nSkipped: a <skip> (needs root)' --deep quick
+expect 0 '1 passed, 0 failed, 1 skipped' $'already (1 tests)\nSkipped: a <skip> (needs root)' --deep unoptimized
 
 add_test 'another subcase fails' 1 "${skip}[doctest] Status: FAILURE!\n"
 add_test 'a sanitizer fails it' 1 "$skip${success}LeakSanitizer: detected memory leaks\n"
 echo 'add_test(missing ./no-such-program)' >>build/CTestTestfile.cmake
 expect 1 '1 passed, 3 failed, 1 skipped' ''
+
+# The part `repeat` finds a test that fails once, and keeps the output of that run.
+: >build/CTestTestfile.cmake
+add_test 'actors: steady' 0 "$success"
+add_test 'actors: skip' 0 "$skip$success"
+add_test 'unit: has no threads' 1 ''
+PAXTOR_REPEAT_SECONDS=1 expect 0 '1 passed, 0 failed, 1 skipped' 'Skipped: actors: skip' --deep repeat
+# shellcheck disable=SC2016 # The test's shell expands it.
+add_test 'actors: flaky' '$(echo >>runs; wc -l <runs | grep -cx 300)' 'its output'
+PAXTOR_REPEAT_SECONDS=100 expect 1 '1 passed, 1 failed, 1 skipped' '' --deep repeat
+[[ $(cat build/check/failures/*) == *'Run 300: exit status 1'*'its output' ]]

@@ -14,12 +14,12 @@ mock() {
   chmod +x "$work/bin/$1"
 }
 
-# expect WHAT PATTERN: what the set-up prints, with its exit status, must match.
+# expect WHAT PATTERN [ARGUMENT]: what the set-up prints, with its exit status, must match.
 expect() {
   local said status=0
   # shellcheck disable=SC2016 # the inner shell expands it
-  said=$(PATH=$work/bin root=$root "$BASH" -euo pipefail -c '. "$root/tools/lib/setup.sh"; install_packages build' \
-         demo 2>&1) || status=$?
+  said=$(PATH=$work/bin root=$root "$BASH" -euo pipefail -c '. "$root/tools/lib/setup.sh"; install_packages "$@"' \
+         demo "${@:3}" build 2>&1) || status=$?
   [[ "$said status $status" =~ $2 ]] || { echo "FAILED: $1: $said status $status"; exit 1; }
 }
 
@@ -39,6 +39,9 @@ expect "dpkg knows nothing of what CMake finds" '^ status 0$'
 mock cmake "'$(type -P cmake)' \"\$@\" -DCMAKE_DISABLE_FIND_PACKAGE_spdlog=ON -DCMAKE_DISABLE_FIND_PACKAGE_CLI11=ON"
 expect "two libraries are installed" '^Installing 2 Debian packages: libspdlog-dev libcli11-dev.*ccache.*status 0$'
 grep -q 'install libspdlog-dev libcli11-dev$' "$work/apt"
+
+mock apt-get 'case "$*" in *clang*) exit 100 ;; esac'
+expect "Clang cannot be installed" 'packages: clang-19 .*the build goes on\. status 0$' --optional=quick
 
 rm "$work/bin/sudo"
 expect "no way to become root" 'as root: apt-get install libspdlog-dev libcli11-dev status 1$'

@@ -44,7 +44,9 @@ paxtor_sim_test(sim.feed paxtor-sim --seeds "1-${PAXTOR_SIM_SHARING_SEEDS}" --se
 paxtor_sim_test(sim.calls paxtor-sim --seeds "1-${PAXTOR_SIM_SHARING_SEEDS}" --set calls=1)
 # For ./tools/check. These lie behind the seeds of the other tests, and draw all features.
 if(NOT PAXTOR_SANITIZE)
-  paxtor_sim_test(sim.quick paxtor-sim --seeds 1001-1200)
+  paxtor_sim_test(sim.quick paxtor-sim --seeds $<IF:$<CONFIG:Quick>,1001-1020,1001-1200>)
+  # CTest starts these first, so that no core waits for them at the end.
+  set_tests_properties(sim.quick sim.kept PROPERTIES COST 100)
   set_property(TEST sim.quick sim.kept APPEND PROPERTY LABELS quick)
 endif()
 # As seeds.txt, for the seeds that need knobs.

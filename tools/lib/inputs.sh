@@ -34,7 +34,7 @@ fingerprint() {
     fuzz) hash_files "${pages[@]}" "${programs[@]}" ':!test/'{actors,sim,unit} && hash_files '*/canary.cpp' ;;
     campaign) hash_files "${pages[@]}" "${programs[@]}" ':!test/'{actors,unit} ':!actors' ':!net/caf' ;;
     canaries) hash_files "${pages[@]}" && hash_files test/sim/canaries ;;
-    caf1*) hash_files "${pages[@]}" && commands_of_pages ;;
+    caf1* | repeat) hash_files "${pages[@]}" && commands_of_pages ;;
     *) hash_files ;;
   esac | sha256sum | cut -d' ' -f1
 }

@@ -78,8 +78,13 @@ install_missing() {
 }
 
 # install_packages LIST...: installs what is missing. If it cannot, it names all of that, and ends the script.
+# It also tries to install the list `optional`, or the one that a first argument --optional=LIST names.
 install_packages() {
-  local libraries missing unchecked=
+  local libraries missing optional=optional unchecked=
+  if [[ $1 == --optional=* ]]; then
+    optional=${1#*=}
+    shift
+  fi
   refuse_old_cmake
   libraries=$(missing_libraries "$@") ||
     unchecked=" You may have some of these libraries: it takes CMake 3.25, Ninja and a compiler to look for them."
@@ -92,10 +97,10 @@ install_packages() {
     # Tools first: only then can CMake look for the libraries.
     { run_apt update && install_missing tools "$@" && refuse_old_cmake && install_missing libraries "$@"; } ||
       die "apt-get could not install all of: $missing. Its last lines are above"
-  elif has_apt && [ "$(id -u)" -eq 0 ] && [ -n "$(missing_tools optional)" ]; then
+  elif has_apt && [ "$(id -u)" -eq 0 ] && [ -n "$(missing_tools "$optional")" ]; then
     run_apt update || true
   else
     return 0
   fi
-  install_missing tools optional || say "These are optional, so the build goes on."
+  install_missing tools "$optional" || say "These are optional, so the build goes on."
 }

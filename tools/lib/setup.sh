@@ -1,5 +1,5 @@
-# Shared by tools/demo and tools/check, which source it: packages, configuring and building, with a sign of life for
-# people. Expects `root`, the project's folder.
+# Shared by tools/demo, tools/check and tools/install, which source it: packages, configuring and building, with a sign
+# of life for people. Expects `root`, the project's folder.
 
 say() { printf '%s\n' "$*" >&2; }
 
@@ -18,7 +18,7 @@ die() {
 compiling() {
   cat /proc/[0-9]*/stat 2>/dev/null | awk -v session="$1" '$6 == session { print "/proc/" $1 "/cmdline" }' |
     xargs -r cat 2>/dev/null | tr '\0' '\n' | sed -n 's|^[^ ]*CMakeFiles/\([^/]*\)\.dir/[^ ]*\.o$|\1|p' | sort -u |
-    awk 'NR == FNR { usual[$1] = $2; next }
+    awk -v column="${usual_column:-2}" 'NR == FNR { if ($column) usual[$1] = $column; next }
          { printf "%s%s%s", (FNR == 1 ? ": " : ", "), $1, ($1 in usual ? " (usually " usual[$1] " s)" : "") }' \
       "$root/tools/lib/usual-seconds.txt" -
 }
@@ -77,14 +77,20 @@ jobs_for_machine() {
   echo $((cores < memory ? cores : memory))
 }
 
-# configure PRESET
+# configure PRESET [OPTION...]
 configure() {
-  quietly "Configuring $1" cmake --preset "$1" -S "$root"
+  quietly "Configuring $1" cmake --preset "$1" -S "$root" "${@:2}"
 }
+
+# quick_has_clang: whether cmake/quick.cmake has found it, or the user has named it.
+quick_has_clang() { grep -qs '^CMAKE_CXX_COMPILER:.*clang' "$root/build/quick/CMakeCache.txt"; }
 
 # build PRESET [TARGET...]: the targets of the preset, unless others are named. From the project's folder.
 build() {
-  local preset=$1
+  local preset=$1 usual_column=2
   shift
-  quietly "Building $preset" cmake --build --preset "$preset" -j "$(nproc)" ${1:+--target "$@"}
+  if [ "$preset" = quick ] && quick_has_clang; then usual_column=3; fi
+  # With huge pages for its heap, a compiler is about a tenth faster.
+  GLIBC_TUNABLES=glibc.malloc.hugetlb=1${GLIBC_TUNABLES:+:$GLIBC_TUNABLES} \
+    quietly "Building $preset" cmake --build --preset "$preset" -j "$(nproc)" ${1:+--target "$@"}
 }
