@@ -18,8 +18,8 @@ include(sim/library.cmake)
 
 paxtor_tests(paxtor-unit-tests DIR unit OPTIMIZED paxos_random_test.cpp
              LINK paxtor_ground paxtor_storage paxtor::sqlite ${CMAKE_DL_LIBS})
-set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES "${CMAKE_CURRENT_SOURCE_DIR}/unit/long_tests.cmake")
 paxtor_tests(paxtor-actor-tests DIR actors CAF LINK paxtor_testing ${CMAKE_DL_LIBS})
+set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES "${CMAKE_CURRENT_SOURCE_DIR}/long_tests.cmake")
 paxtor_link_first(paxtor-unit-tests paxtor_core paxtor_storage paxtor_ground)
 paxtor_link_first(paxtor-actor-tests paxtor_core paxtor_actors)
 target_sources(paxtor-actor-tests PRIVATE unit/failing_calls.cpp support/processes/tcp_relay.cpp)
