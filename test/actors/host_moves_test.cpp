@@ -27,6 +27,14 @@ using namespace ::test;
 
 namespace {
 
+/// Waits for it, as a node does. A timer that the host sets after the system's clock has stopped
+/// would keep it, and CAF would wait for its thread for ever.
+void stop_host(const caf::actor& host) {
+  caf::anon_send(host, actors::quit_atom::value);
+  const caf::scoped_actor self{host.home_system()};
+  self->wait_for(host);
+}
+
 using hit_atom = paxtor::detail::atom<"hit">;
 using answer_atom = paxtor::detail::atom<"answerNow">;
 
@@ -151,7 +159,7 @@ struct fixture {
   }
 
   ~fixture() {
-    caf::anon_send(host, actors::quit_atom::value);
+    stop_host(host);
     caf::anon_send_exit(agent, caf::exit_reason::kill);
     host = agent = nullptr;
   }
@@ -215,7 +223,7 @@ TEST_CASE("host: a durable singleton can save, although its start came before th
   agent->receive([&](const actors::save_request&) { has_saved = true; },
                  caf::after(patience) >> [] {});
   CHECK(has_saved);
-  caf::anon_send(host, actors::quit_atom::value);
+  stop_host(host);
 }
 
 TEST_CASE("host: a singleton ends when all its users have let go, behind what they sent") {
