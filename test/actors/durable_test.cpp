@@ -554,7 +554,13 @@ TEST_CASE("durable: request_once gives up if its reply is lost, or its caller lo
 }
 
 TEST_CASE("durable: an instance waits for the reply to its own request before it ends") {
-  auto options = with_banks({.idle = 20ms});
+  bool retires = false;
+  SUBCASE("it is not passivated") {}
+  SUBCASE("it hands over afterwards") {
+    retires = true;
+  }
+  // A passivation that began before the first request had arrived would hold back the second.
+  auto options = with_banks({.idle = retires ? 24h : 20ms});
   options.configure = [add_types = options.configure](auto& config, paxtor::node_options& node) {
     add_types(config, node);
     node.move_timeout = 3 * patience;
@@ -565,15 +571,14 @@ TEST_CASE("durable: an instance waits for the reply to its own request before it
   REQUIRE(wait<paxtor::grant>(api.lock(*holder, "gate")).ok());
   REQUIRE(world.order("lock", 7) == 0);
 
-  SUBCASE("it is not passivated") {
+  if (!retires) {
     for (const auto* name : {"bob", "carol", "dave"}) {
       REQUIRE(world.caller.request<int>(api.name(name, "account"), where_atom::value) == 0);
       world.cluster.wait_until("it sleeps",
                                [&] { return world.cluster.find_host(name) == nullptr; });
     }
     CHECK(world.cluster.find_host("alice") != nullptr);
-  }
-  SUBCASE("it hands over afterwards") {
+  } else {
     REQUIRE(world.order("retire") == 0);
     CHECK(seen->exit_messages == 0);
   }
