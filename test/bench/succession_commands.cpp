@@ -159,17 +159,16 @@ json measure_distance(const succession_args& args, int voters, int round_trip_ms
   for (int run = 0; run < args.runs; ++run) {
     std::list<tcp_relay> relays;
     // The ttl must also cover the loss of a whole machine, which no guardian reports.
-    test_cluster nodes{
-      voter_names(voters),
-      {"--ttl", args.ttl, "--guardian", "off"},
-      -1,
-      args.store.under(),
-      [&](const std::string& address) {
-        const auto port = std::stoi(address.substr(address.rfind(':') + 1));
-        auto& relay = relays.emplace_back(static_cast<std::uint16_t>(port));
-        relay.set_speed({.delay = round_trip_ms * std::chrono::microseconds{500}});
-        return "127.0.0.1:" + std::to_string(relay.port());
-      }};
+    test_cluster nodes{voter_names(voters),
+                       {"--ttl", args.ttl, "--guardian", "off"},
+                       -1,
+                       args.store.under(),
+                       [&](const std::string& address) {
+                         const auto port = std::stoi(address.substr(address.rfind(':') + 1));
+                         auto& relay = relays.emplace_back(static_cast<std::uint16_t>(port));
+                         relay.set_speed({.delay = round_trip_ms * std::chrono::microseconds{500}});
+                         return "127.0.0.1:" + std::to_string(relay.port());
+                       }};
     const auto here = join_test_cluster(nodes, args.ttl, [](caf::actor_system_config& config) {
       add_durable_type(config, "saved-counter", make_saved_counter);
     });

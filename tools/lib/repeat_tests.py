@@ -42,7 +42,8 @@ class Test:
 
 
 @contextlib.contextmanager
-def process_group(command: list[str], folder: str | None, output: IO[bytes] | None) -> Iterator[subprocess.Popen[bytes]]:
+def process_group(command: list[str], folder: str | None,
+                  output: IO[bytes] | None) -> Iterator[subprocess.Popen[bytes]]:
     """Starts a process, and kills it and its children at the end."""
     # Not a session: the kernel may share time among sessions, and would shield a test from the busy core.
     with subprocess.Popen(command, cwd=folder, stdin=subprocess.DEVNULL, stdout=output, stderr=output,
