@@ -40,11 +40,7 @@ public:
   }
 
   /// Writes the node's certificate anew.
-  void renew(int days) const {
-    run("openssl x509 -req -in node.csr -CA ca.pem -CAkey ca.key -CAcreateserial -extfile names "
-        "-out new.pem -days "
-        + std::to_string(days) + " && mv new.pem node.pem");
-  }
+  void renew(int days) const { sign(days < 1 ? days - 1 : 0, days); }
 
   /// Files whose certificate lacks the usage serverAuth.
   [[nodiscard]] tls_files client_files() const {
@@ -61,21 +57,27 @@ public:
   }
 
   /// As `renew`, good from tomorrow on.
-  void renew_for_tomorrow() const {
-    std::ofstream{folder_ + "/ca.cnf"} << "[ca]\ndefault_ca=it\n[it]\ndatabase=index\n"
-                                          "serial=serial\nnew_certs_dir=.\ncertificate=ca.pem\n"
-                                          "private_key=ca.key\ndefault_md=sha256\npolicy=any\n"
-                                          "[any]\ncommonName=supplied\n";
-    run(": >index && echo 01 >serial && openssl ca -batch -notext -config ca.cnf -extfile names "
-        "-in node.csr -out new.pem -startdate $(date -ud tomorrow +%Y%m%d%H%M%SZ) -days 9 "
-        "&& mv new.pem node.pem");
-  }
+  void renew_for_tomorrow() const { sign(1, 9); }
 
   [[nodiscard]] tls_files files() const {
     return {folder_ + "/node.pem", folder_ + "/node.key", folder_ + "/ca.pem"};
   }
 
 private:
+  /// The days count from now. In OpenSSL 3.5, `x509 -days` makes no expired certificate.
+  void sign(int first_day, int last_day) const {
+    std::ofstream{folder_ + "/ca.cnf"} << "[ca]\ndefault_ca=it\n[it]\ndatabase=index\n"
+                                          "rand_serial=yes\nnew_certs_dir=.\ncertificate=ca.pem\n"
+                                          "private_key=ca.key\ndefault_md=sha256\npolicy=any\n"
+                                          "[any]\ncommonName=supplied\n";
+    const auto date = [](int day) {
+      return "$(date -ud '" + std::to_string(day) + " days' +%Y%m%d%H%M%SZ)";
+    };
+    run(": >index && openssl ca -batch -notext -config ca.cnf -extfile names -in node.csr "
+        "-out new.pem -startdate "
+        + date(first_day) + " -enddate " + date(last_day) + " && mv new.pem node.pem");
+  }
+
   void run(const std::string& command) const {
     auto all = "cd '" + folder_ + "' && (" + command + ") >log 2>&1";
     if (std::system(all.c_str()) != 0)

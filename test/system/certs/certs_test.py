@@ -44,7 +44,11 @@ def openssl(arguments: str) -> str:
 def sign(name: str, extensions: str = ANY_CLIENT, by: str = "certs/ca", days: int = 30, key: str = "") -> str:
     """Makes NAME.pem with the program openssl, for `key` or for a new NAME.key."""
     openssl(f"req -new {f'-key {key}' if key else f'{NEW_KEY} -keyout {name}.key'} -subj /CN={name} -out {name}.csr")
-    openssl(f"x509 -req -in {name}.csr -CA {by}.pem -CAkey {by}.key -days {days} -out {name}.pem "
+    validity = f"-days {days}"
+    # Where openssl has this option, it refuses an end that comes before the start.
+    if days < 0 and "not_before" in openssl("list -options x509"):
+        validity = "-not_before 20200101000000Z -not_after 20200102000000Z"
+    openssl(f"x509 -req -in {name}.csr -CA {by}.pem -CAkey {by}.key {validity} -out {name}.pem "
             f"-extfile {write('extensions', extensions)}")
     return f"{name}.pem"
 
