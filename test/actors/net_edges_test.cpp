@@ -26,6 +26,7 @@
 #include "net/caf/runtime/version.hpp"
 #include "net/links/connector.hpp"
 #include "net/transport/link.hpp"
+#include "test/actors/logged_by.hpp"
 #include "test/actors/net_help.hpp"
 
 namespace net_edges_test {
@@ -153,13 +154,16 @@ TEST_CASE("edges: connections that say nothing at all keep nobody out") {
   linked_node a{hello_of("a", 1)};
   const auto port = a.listen();
   std::vector<int> callers;
-  for (std::size_t i = 0; i < 3 * net::max_in_handshake; ++i) {
-    callers.push_back(new_socket());
-    connect_to(callers.back(), port);
-  }
-  // They have 3 s each.
-  linked_node b{hello_of("b", 2), {{"a", at(port)}}};
-  CHECK(eventually([&] { return a.linked_with(2); }, net::handshake_timeout / 2));
+  const auto log = ::test::logged_by([&] {
+    for (std::size_t i = 0; i < 3 * net::max_in_handshake; ++i) {
+      callers.push_back(new_socket());
+      connect_to(callers.back(), port);
+    }
+    linked_node b{hello_of("b", 2), {{"a", at(port)}}};
+    CHECK(eventually([&] { return a.linked_with(2); }, 40s));
+  });
+  // They had to make room before their own deadline.
+  CHECK_MESSAGE(log.find("sent nothing while other connections") != std::string::npos, log);
   for (auto fd : callers)
     ::close(fd);
 }
