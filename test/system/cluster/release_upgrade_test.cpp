@@ -389,7 +389,7 @@ void upgrade_with_state_on_disk(const std::string& version, std::uint64_t level,
 
   cluster.upgrade("a");
   const auto versions = cluster.status()["versions"];
-  // This build has the latest release's version until the next one is begun.
+  CHECK(versions["a"] != version);
   const auto own_version = cluster.nodes().mark.run({"--version"}).out;
   CHECK(own_version.starts_with("paxtor " + versions["a"].get<std::string>() + " "));
   CHECK(versions["b"] == version);
