@@ -116,7 +116,7 @@ public:
 
   /// Whether memory allows one more message in a handle that holds so many bytes.
   [[nodiscard]] bool has_memory_for(session::backlog_allowance memory, std::uint64_t held) const {
-    return session::backlog_bound{buffer_bytes_}.handle_fits(memory, held, bytes_in_handles_);
+    return session::backlog_bound{buffer_bytes_}.handle_fits(memory, held);
   }
   void on_handle_changed(std::uint64_t held_before, std::uint64_t held);
 

@@ -14,6 +14,10 @@
 #include "net/telemetry/log.hpp"
 #include "net/telemetry/process_limits.hpp"
 
+/// Null unless the process uses the tcmalloc of gperftools.
+// NOLINTNEXTLINE(readability-identifier-naming)
+extern "C" [[gnu::weak]] void MallocExtension_ReleaseFreeMemory();
+
 namespace paxtor::net::memory_gauge {
 
 namespace {
@@ -22,6 +26,7 @@ namespace {
 struct alignas(64) published_verdict {
   std::atomic<duration> next_reading = duration::zero();
   std::atomic<std::uint64_t> longest = session::backlog_allowance::unlimited;
+  std::atomic<std::uint64_t> floor = 0;
   std::atomic<std::uint64_t> room = 0;
   std::atomic<std::uint64_t> growths = 0;
   std::atomic<std::uint64_t> measure_from = UINT64_MAX;
@@ -41,6 +46,14 @@ duration coarse_now() {
 
 bool is_short() {
   return session::backlog_allowance{published.longest.load(std::memory_order_relaxed)}.is_short();
+}
+
+void return_freed_memory() {
+  if (MallocExtension_ReleaseFreeMemory != nullptr)
+    MallocExtension_ReleaseFreeMemory();
+#ifdef __GLIBC__
+  ::malloc_trim(0);
+#endif
 }
 
 class sampler {
@@ -63,9 +76,7 @@ public:
     wants_trim_ = false;
     next_trim_ = duration::max();
     guard.unlock();
-#ifdef __GLIBC__
-    ::malloc_trim(0);
-#endif
+    return_freed_memory();
     guard.lock();
     next_trim_ = now + std::max<duration>(std::chrono::seconds{1}, 50 * (coarse_now() - now));
     read();
@@ -85,8 +96,9 @@ private:
     const auto verdict = rule_.on_reading(now, backlogs);
     wants_trim_ = wants_trim_ || verdict.wants_trim;
     if (verdict.allowance.is_short() && !is_short())
-      shortages_.log(level::warn, "memory is short, so the longest queues refuse messages",
+      shortages_.log(level::warn, "memory is short, so long queues will refuse messages",
                      {{"used_mib", now.used >> 20U}, {"free_mib", now.room >> 20U}});
+    published.floor = verdict.floor;
     published.longest = verdict.allowance.longest;
     published.measure_from = verdict.has_grown ? 1 : is_short() ? least_backlog : UINT64_MAX;
     published.room = now.room;
@@ -124,7 +136,8 @@ private:
 session::backlog_allowance allowance() {
   if (coarse_now() >= published.next_reading.load(std::memory_order_relaxed))
     sampler::of_process().read_if_due();
-  return {published.longest.load(std::memory_order_relaxed)};
+  const session::backlog_allowance last{published.longest.load(std::memory_order_acquire)};
+  return last.is_short() ? last.with_floor(published.floor, all_backlogs()) : last;
 }
 
 std::uint64_t measure_from() {

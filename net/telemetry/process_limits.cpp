@@ -76,11 +76,16 @@ std::uint64_t room_in_group(const std::string& group, std::uint64_t own, std::ui
     return kernel_number(group + file).value_or(0);
   };
   // Above `memory.high` the kernel slows the process down until its lease ends.
-  const auto limit = std::min(
+  auto limit = std::min(
     {limit_in("/memory.max"), limit_in("/memory.high"), limit_in("/memory.limit_in_bytes")});
-  if (limit >= machine)
+  // Version 1 writes a number also if it has no limit.
+  if (limit == no_kernel_limit)
     return no_kernel_limit;
   const kernel_table stat{group + "/memory.stat"};
+  // A container does not see the groups above its own, but version 1 tells their lowest limit.
+  limit = std::min(limit, stat.get("hierarchical_memory_limit", no_kernel_limit));
+  if (limit >= machine)
+    return no_kernel_limit;
   const auto caches =
     stat.get("active_file") + stat.get("inactive_file") + stat.get("slab_reclaimable");
   const auto used = std::max({own, left_of(use_in("/memory.current"), caches),

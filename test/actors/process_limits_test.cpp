@@ -95,6 +95,14 @@ TEST_CASE_FIXTURE(kernel_files, "process limits: a container of version 1 finds 
   CHECK(room() == 120);
 }
 
+TEST_CASE_FIXTURE(kernel_files, "process limits: version 1 tells the limit of a hidden parent") {
+  write("proc/self/cgroup", "4:memory:/task/1\n");
+  write("sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n");
+  CHECK(room() == 500);
+  write("sys/fs/cgroup/memory/memory.stat", "hierarchical_memory_limit " + bytes(200));
+  CHECK(room() == 190);
+}
+
 TEST_CASE_FIXTURE(kernel_files, "process limits: ulimit counts addresses that are only reserved") {
   // More than any process has, even with a sanitizer.
   constexpr std::uint64_t most = std::uint64_t{1} << 40U;

@@ -30,7 +30,7 @@ public:
 private:
   using rule = paxtor::session::memory_rule;
 
-  paxtor::net::backlog::share standing_{new paxtor::net::backlog, std::uint64_t{1} << 20U};
+  paxtor::net::backlog::share standing_{new paxtor::net::backlog, rule::max_floor};
 };
 
 } // namespace test

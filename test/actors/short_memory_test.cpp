@@ -175,6 +175,15 @@ TEST_CASE_FIXTURE(world, "R21: large local messages count once memory is short")
   CHECK(local_requests_taken() == 100);
 }
 
+TEST_CASE_FIXTURE(world, "R21: a host with a nearly full cache takes a small backlog") {
+  gauge::read_from([] { return paxtor::session::memory_reading{490 * mib, 20 * mib}; });
+  // A quarter of the room, and at most 16 that are not measured.
+  const auto taken = local_requests_taken();
+  CHECK(taken >= 49);
+  CHECK(taken <= 70);
+  gauge::read_from(nullptr);
+}
+
 TEST_CASE("R21: for a program of 0.5, handle_buffer limits large local messages") {
   CHECK(world{"0.5.0", "1MiB"}.local_requests_taken() == doctest::Approx(56).epsilon(0.05));
   CHECK(world{"0.6.0", "1MiB"}.local_requests_taken() == 100);

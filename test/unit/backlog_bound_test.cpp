@@ -42,9 +42,9 @@ TEST_CASE("a lowered handle_buffer limits each mailbox, and a raised one makes r
   CHECK(raised.mailbox_fits(scarce, true, 128 * mib - 1));
   CHECK_FALSE(raised.mailbox_fits(scarce, true, 128 * mib));
   CHECK(raised.mailbox_fits(scarce, false, 128 * mib));
-  CHECK(raised.handle_fits(scarce, 20 * mib, 20 * mib));
+  CHECK(raised.handle_fits(scarce, 20 * mib));
   CHECK_FALSE(raised.mailbox_fits(exhausted, true, 1));
-  CHECK_FALSE(raised.handle_fits(exhausted, mib, mib));
+  CHECK_FALSE(raised.handle_fits(exhausted, mib));
 }
 
 TEST_CASE("for a program of 0.5, a raised handle_buffer is a limit too") {
@@ -56,10 +56,12 @@ TEST_CASE("for a program of 0.5, a raised handle_buffer is a limit too") {
 
 TEST_CASE("when only the reserve is left, all handles count as one") {
   const backlog_bound bound;
-  CHECK(bound.handle_fits(scarce, mib - 1, 100 * mib));
-  CHECK_FALSE(bound.handle_fits(scarce, mib, mib));
-  CHECK(bound.handle_fits(exhausted, 1, mib - 1));
-  CHECK_FALSE(bound.handle_fits(exhausted, 0, mib));
+  CHECK(bound.handle_fits(scarce, mib - 1));
+  CHECK_FALSE(bound.handle_fits(scarce, mib));
+  CHECK(bound.handle_fits(exhausted.with_floor(2 * mib, mib), mib - 1));
+  CHECK_FALSE(bound.handle_fits(exhausted.with_floor(2 * mib, 3 * mib), 0));
+  CHECK(exhausted.with_floor(2 * mib, mib).for_admitted().has_room(mib));
+  CHECK_FALSE(exhausted.for_admitted().has_room(1));
 }
 
 } // namespace backlog_bound_test

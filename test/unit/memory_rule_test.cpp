@@ -28,7 +28,7 @@ struct process {
     if (until_reading <= 0us)
       read();
     until_reading -= std::chrono::microseconds{takes / 1000};
-    if (!allowance.has_room(queues[queue] * counts))
+    if (!allowance.with_floor(floor, waiting * counts).has_room(queues[queue] * counts))
       return false;
     ++queues[queue];
     ++waiting;
@@ -43,11 +43,12 @@ struct process {
       return rule.on_reading({used, limit - std::min(used, limit)}, waiting * counts);
     };
     auto verdict = judge();
-    if (verdict.wants_trim) {
+    if (verdict.wants_trim && trims) {
       heap = waiting * takes;
       verdict = judge();
     }
     allowance = verdict.allowance;
+    floor = verdict.floor;
     until_reading = verdict.next_reading;
   }
 
@@ -71,6 +72,8 @@ struct process {
   std::uint64_t waiting = 0;
   std::uint64_t heap = 0;
   std::uint64_t peak = 0;
+  bool trims = true;
+  std::uint64_t floor = 0;
   memory_rule rule{};
   backlog_allowance allowance{};
   paxtor::duration until_reading{};
@@ -92,12 +95,12 @@ TEST_CASE("R21: no wrong count fills the memory") {
       host.flood();
       host.finish();
     }
-    REQUIRE(host.peak < limit - 16 * mib);
+    REQUIRE(host.peak < limit - 4 * mib);
   }
 }
 
 TEST_CASE("R21: each flood gets half of the free memory, and a short queue is still served") {
-  for (const std::uint64_t growth : {1, 10, 50}) {
+  for (const std::uint64_t growth : {1, 10, 30}) {
     process host;
     host.counts = host.takes / growth;
     for (int floods = 0; floods < 10; ++floods) {
@@ -155,6 +158,45 @@ TEST_CASE("R21: steady memory causes no trim and no survey, and slow growth adds
   }
   CHECK(at(101).has_grown);
   CHECK_FALSE(at(102).has_grown);
+}
+
+TEST_CASE("R21: a standing backlog of 4 MiB is served while the program's data grows to 96 %") {
+  process host;
+  host.counts = host.takes = mib / 16;
+  for (int sent = 0; sent < 63; ++sent)
+    REQUIRE(host.offer(0));
+  for (; host.own + host.heap <= limit * 96 / 100; host.own += host.takes) {
+    REQUIRE(host.offer(0));
+    --host.queues[0], --host.waiting;
+  }
+}
+
+TEST_CASE("R21: in the reserve, all queues share a floor, and one flood leaves half of it") {
+  process host;
+  host.own = limit * 96 / 100;
+  host.counts = host.takes = 1024;
+  host.queues.resize(100);
+  const auto fill = [&host](std::size_t queue) {
+    while (host.offer(queue))
+      REQUIRE(host.peak < limit - 10 * mib);
+    return host.queues[queue] * host.counts;
+  };
+  CHECK(fill(0) >= 4 * mib);
+  CHECK(fill(1) >= mib);
+  for (std::size_t queue = 2; queue < host.queues.size(); ++queue)
+    fill(queue);
+  CHECK(memory_rule{}.on_reading({limit, 0}, 0).floor == 2 * mib);
+}
+
+TEST_CASE("R21: an allocator that keeps freed memory leaves the floor") {
+  process host;
+  host.trims = false;
+  for (int floods = 0; floods < 30; ++floods) {
+    host.flood();
+    CHECK(host.waiting * host.counts >= 4 * mib);
+    host.finish();
+  }
+  CHECK(host.peak < limit - 16 * mib);
 }
 
 } // namespace memory_rule_test

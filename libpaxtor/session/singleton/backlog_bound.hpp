@@ -21,10 +21,6 @@ inline constexpr std::uint64_t max_wire_backlog = std::uint64_t{256} << 20U;
 
 class backlog_bound {
 public:
-  /// What all handles of a node may hold together when only the reserve is left. One message each
-  /// would be no bound, because they pass nothing on during an outage.
-  static constexpr std::uint64_t handles_in_reserve = std::uint64_t{1} << 20U;
-
   backlog_bound() = default;
   /// `is_exact`: as in 0.5.0, any other buffer than the default is the limit of each mailbox.
   explicit backlog_bound(std::uint64_t handle_buffer, bool is_exact = false)
@@ -43,11 +39,11 @@ public:
     return memory.has_room(queue) || (is_promised(memory) && queue < mailbox_bytes(is_request));
   }
 
-  /// The handle itself checks its `handle_buffer`. `all_handles` includes `queue`.
-  [[nodiscard]] bool handle_fits(backlog_allowance memory, std::uint64_t queue,
-                                 std::uint64_t all_handles) const {
+  /// The handle itself checks its `handle_buffer`. In the reserve, one message for each handle
+  /// would be no bound, because handles pass nothing on during an outage.
+  [[nodiscard]] bool handle_fits(backlog_allowance memory, std::uint64_t queue) const {
     if (memory.is_exhausted())
-      return all_handles < handles_in_reserve;
+      return queue < memory.floor_left;
     return memory.has_room(queue) || is_promised(memory);
   }
 

@@ -22,8 +22,11 @@ auto memory_rule::on_reading(memory_reading now, std::uint64_t backlogs) -> verd
     before_growth_ = now.used;
   if (backlogs <= spare / no_backlog_divisor)
     without_backlog_ = now.used;
-  if (now.used - without_backlog_ >= spare)
+  const auto growth = now.used - without_backlog_;
+  if (growth >= spare)
     result.allowance.longest = spare / short_queue_divisor;
+  if (now.room > reserve / 2 || growth < min_floor || canary("FLOOR_TRUSTS_ALL_COUNTS"))
+    result.floor = std::clamp(now.room / 2, min_floor, max_floor);
   result.next_reading =
     std::clamp<duration>(std::chrono::microseconds{now.room / bytes_per_microsecond},
                          std::chrono::milliseconds{1}, std::chrono::milliseconds{100});

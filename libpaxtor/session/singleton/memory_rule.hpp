@@ -3,6 +3,7 @@
 /// \file
 /// R21: decides from the real memory of a process how long its backlogs may be.
 
+#include <algorithm>
 #include <cstdint>
 #include <limits>
 
@@ -22,16 +23,28 @@ struct memory_reading {
 struct backlog_allowance {
   static constexpr std::uint64_t unlimited = std::numeric_limits<std::uint64_t>::max();
 
-  /// A queue that counts so many bytes takes nothing more.
+  /// A queue that counts so many bytes takes nothing more, unless the floor covers it.
   std::uint64_t longest = unlimited;
+  /// The floor covers a queue that counts less than this.
+  std::uint64_t floor_left = 0;
+
+  /// Call it for each message, with the sum of all counts. A queue may count as much of the `floor`
+  /// as all queues together leave. So a flood stops at half of it, and leaves room for quiet keys.
+  [[nodiscard]] backlog_allowance with_floor(std::uint64_t floor, std::uint64_t backlogs) const {
+    return {longest, floor - std::min(floor, backlogs)};
+  }
 
   [[nodiscard]] bool is_short() const { return longest != unlimited; }
   /// Only the reserve is left.
   [[nodiscard]] bool is_exhausted() const { return longest == 0; }
   /// An empty queue always has room for a message.
-  [[nodiscard]] bool has_room(std::uint64_t queue) const { return queue == 0 || queue < longest; }
+  [[nodiscard]] bool has_room(std::uint64_t queue) const {
+    return queue == 0 || queue < std::max(longest, floor_left);
+  }
   /// For a message that moves on from another queue, and so has its memory already.
-  [[nodiscard]] backlog_allowance for_admitted() const { return {is_exhausted() ? 0 : unlimited}; }
+  [[nodiscard]] backlog_allowance for_admitted() const {
+    return {is_exhausted() && floor_left == 0 ? 0 : unlimited};
+  }
 };
 
 /// Nobody knows what a waiting message really takes: it may grow when it is decoded, or share its
@@ -41,6 +54,10 @@ struct backlog_allowance {
 /// Then a queue may only count a small part of that room. If the counts are much too low, the room
 /// shrinks until this stops the longest queue. So they decide whom to refuse, but no wrong count
 /// can fill the memory.
+///
+/// The growth may as well be the program's own data, or memory that its allocator keeps. So all
+/// queues share a *floor*, in which their counts are trusted. It ends only if the process keeps
+/// growing into the second half of the reserve while messages wait.
 class memory_rule {
 public:
   /// The reserve is this part of all that the process has or can get. It takes what comes between
@@ -48,6 +65,9 @@ public:
   static constexpr std::uint64_t reserve_divisor = 20;
   static constexpr std::uint64_t max_memory_reserve = std::uint64_t{256} << 20U;
   static constexpr std::uint64_t short_queue_divisor = 64;
+  /// The floor is half of the room, within these bounds.
+  static constexpr std::uint64_t min_floor = std::uint64_t{2} << 20U;
+  static constexpr std::uint64_t max_floor = std::uint64_t{16} << 20U;
   /// Counts up to this part of the room are no backlog. Otherwise a few stuck messages would be
   /// charged with all that the program's own data grows.
   static constexpr std::uint64_t no_backlog_divisor = 1024;
@@ -56,6 +76,7 @@ public:
 
   struct verdict {
     backlog_allowance allowance;
+    std::uint64_t floor = 0;
     duration next_reading{};
     /// The process has grown notably, so count the backlogs that are costly to count.
     bool has_grown = false;
