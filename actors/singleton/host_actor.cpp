@@ -32,8 +32,8 @@ namespace paxtor::actors {
 
 namespace {
 
-/// CAF forgets an unanswered request to let go after this time. session::host has given up on it
-/// long before.
+/// CAF forgets an unanswered request to let go after this time. A passivation may still wait
+/// then, so the host asks again, and allows twice the time.
 constexpr std::chrono::minutes let_go_expires{1};
 
 /// An end that the singleton chose itself, or was asked for, is no failure.
@@ -443,6 +443,13 @@ void host_actor::carry_out(const session::host_output::deny_handle& output) {
 }
 
 void host_actor::carry_out(const session::host_output::ask_to_let_go& output) {
+  ask_to_let_go(output, let_go_expires);
+}
+
+void host_actor::ask_to_let_go(const session::host_output::ask_to_let_go& output,
+                               std::chrono::minutes timeout) {
+  if (!peers_.contains(output.peer))
+    return;
   const auto agent = agent_of(output.peer);
   if (!agent)
     return; // Its down_msg is on the way.
@@ -450,14 +457,15 @@ void host_actor::carry_out(const session::host_output::ask_to_let_go& output) {
     host_.on_let_go(boot_now(), output.peer, output.name, output.grant);
     flush();
   };
-  request(agent, let_go_expires, let_go_atom::value, output.name.text(), output.grant.value)
+  request(agent, timeout, let_go_atom::value, output.name.text(), output.grant.value)
     .then([answered](let_go_atom) { answered(); },
-          [this, answered, name = output.name](const caf::error& error) {
+          [this, answered, output, timeout](const caf::error& error) {
             if (error == caf::sec::request_timeout)
-              return;
+              return ask_to_let_go(output, 2 * timeout);
             // A node that has ended has nothing under way.
-            if (error != caf::sec::request_receiver_down)
-              warn_of_peer(name, describe(error));
+            if (error != caf::sec::request_receiver_down
+                && output.grant != session::host_output::probe_token)
+              warn_of_peer(output.name, describe(error));
             answered();
           });
 }

@@ -214,6 +214,8 @@ private:
   void carry_out(const session::host_output::restarted& output);
   void carry_out(const session::host_output::handing_over& output);
   void carry_out(const session::host_output::peer_timed_out& output);
+  void ask_to_let_go(const session::host_output::ask_to_let_go& output,
+                     std::chrono::minutes timeout);
   /// Null if the peer has ended.
   [[nodiscard]] caf::actor agent_of(session::peer_id peer) const;
   void warn_of_peer(const term& name, const std::string& why);

@@ -92,6 +92,7 @@ verdict host_checker::judge(time_point now, const session::host_output::any& out
       [&](const out::handing_over& x) {
         auto& hosted = all_.at({x.name, x.grant});
         hosted.handing_over_since = hosted.handing_over_since.value_or(now);
+        hosted.is_passivated = x.reason == stop_reason::idle || x.reason == stop_reason::retire;
         const auto idle = limits_.capacity == 0
                             ? hosted.times.idle_timeout
                             : std::min({hosted.times.idle_timeout, limits_.idle_when_full,
@@ -106,6 +107,8 @@ verdict host_checker::judge(time_point now, const session::host_output::any& out
       [&](const out::peer_timed_out& x) {
         auto& hosted = all_.at({x.name, x.grant});
         hosted.peer_timed_out = true;
+        if (hosted.is_passivated)
+          return wrong_if(now < hurries_from_, x.name, " is passivated before a node has let go");
         return wrong_if(now < hurries_from_
                           && now - hosted.handing_over_since.value_or(now) < limits_.peer_timeout,
                         x.name, " is taken from a node before its time is up");

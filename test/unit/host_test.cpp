@@ -45,6 +45,7 @@ struct fixture {
   time_point now{1h};
   const term name = name_of(1);
   std::vector<out::any> outputs;
+  bool answers_probes = true;
 
   explicit fixture(session::host_limits limits = {}) : host(limits) {}
 
@@ -93,6 +94,19 @@ struct fixture {
   void pass(duration time) {
     now += time;
     host.tick(now);
+    if (answers_probes)
+      answer_probes();
+  }
+
+  void answer_probes() {
+    for (const auto& question : take<out::ask_to_let_go>()) {
+      if (question.grant == out::probe_token) {
+        host.on_let_go(now, question.peer, question.name, question.grant);
+        host.tick(now);
+      } else {
+        outputs.emplace_back(question);
+      }
+    }
   }
 
   /// Advances to the next timer, and returns how long that took.
@@ -430,6 +444,63 @@ TEST_CASE("singleton host: an instance is passivated when it has been idle for i
   CHECK(f.host.empty());
 }
 
+TEST_CASE("R5: an idle instance serves others while the link of a caller is behind") {
+  fixture f;
+  f.answers_probes = false;
+  for (const std::uint64_t number : {1U, 2U}) {
+    f.start(idle_times, number);
+    f.ask(alice, number);
+  }
+  f.pass(8s);
+  f.pass(3s);
+  f.answer_probes();
+  CHECK(f.take_one<out::ask_to_let_go>().grant == out::probe_token);
+  CHECK(f.take<out::check_idle>().empty());
+  f.ask(bob, 2);
+  CHECK(f.take<out::give_handle>().size() == 3);
+  SUBCASE("until it has caught up") {
+    f.host.on_let_go(f.now, alice, f.name, out::probe_token);
+  }
+  SUBCASE("or has ended") {
+    f.host.on_peer_gone(f.now, alice);
+  }
+  f.pass(0s);
+  f.host.on_idle_checked(f.now, f.take_one<out::check_idle>().instance, false);
+  CHECK(f.take_one<out::handing_over>().instance == first);
+}
+
+TEST_CASE("R5: a passivation waits for a slow node and a long backlog") {
+  fixture f;
+  f.start();
+  f.ask(alice);
+  f.host.on_retire(f.now, first);
+  f.pass(1h);
+  REQUIRE(f.take<out::peer_timed_out>().empty());
+  SUBCASE("but not for ever for a reply") {
+    f.host.on_let_go(f.now, alice, f.name, grant);
+    f.pass(1h);
+    for (const auto work : {work_left::backlog, work_left::waiting, work_left::backlog}) {
+      f.host.on_requests_checked(f.now, first, work);
+      CHECK(f.take<out::ask_to_exit>().empty());
+      f.pass(5s);
+    }
+    f.host.on_requests_checked(f.now, first, work_left::waiting);
+    CHECK(f.take_one<out::ask_to_exit>().requests_open);
+  }
+  SUBCASE("unless it becomes a move") {
+    f.hand_over();
+    f.pass(5s);
+    f.take_one<out::peer_timed_out>();
+  }
+  SUBCASE("unless its node leaves") {
+    f.host.on_leaving(f.now, 10s);
+    f.pass(8s);
+    f.exit();
+    f.host.on_exited(f.now, first, false, "end");
+    CHECK(f.take_one<out::ended>().reason.starts_with(session::ended_with_loss));
+  }
+}
+
 TEST_CASE("C5: an instance is not passivated if its alarm is due within the idle timeout") {
   const auto passivates = [](const session::alarm_reading& alarm) {
     fixture f;
@@ -539,7 +610,7 @@ TEST_CASE("singleton host: many singletons are passivated in bounded steps, and 
   }
   f.now += 8s;
   for (std::uint64_t checked = 0; checked < count; checked += limits.timers_at_once) {
-    f.host.tick(f.now);
+    f.pass(0s);
     const auto checks = f.take<out::check_idle>();
     REQUIRE(checks.size() == limits.timers_at_once);
     for (const auto& check : checks)

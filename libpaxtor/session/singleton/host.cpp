@@ -284,6 +284,30 @@ void host::on_idle_checked(time_point now, local_actor_id instance, bool active,
     plan_passivation(now, *hosted);
 }
 
+bool host::awaits_probe(time_point now, const singleton& hosted) {
+  bool awaits = false;
+  for (const auto& [id, asked_at] : hosted.holders) {
+    auto& peer = peers_.at(id);
+    if (peer.await_probe.empty()) {
+      // One answer serves all singletons for a while. That of a slow link is too old at once.
+      if (peer.probed_at >= now - limits_.peer_timeout / 2)
+        continue;
+      peer.probed_at = now;
+      output_.emplace_back(
+        host_output::ask_to_let_go{id, hosted.order.name, host_output::probe_token});
+    }
+    peer.await_probe.insert(hosted.number);
+    awaits = true;
+  }
+  return awaits;
+}
+
+void host::end_probe(time_point now, peer_state& peer) {
+  for (const auto number : std::exchange(peer.await_probe, {}))
+    if (const auto known = all_.find(number); known != all_.end() && known->second.is_serving())
+      plan_passivation(now, known->second);
+}
+
 bool host::lacks_room() const {
   return all_.size() - leaving_ + std::max<std::uint64_t>(limits_.capacity / 10, 1)
          > limits_.capacity;
@@ -296,8 +320,7 @@ void host::make_room_if_full(time_point now) {
   makes_room_ = true;
   // Timers that are overdue run in their order, so the instance that was used last stays longest.
   for (auto& [number, hosted] : all_)
-    if (hosted.state == phase::running && hosted.step == hand_over_step::none && !hosted.stopped
-        && !hosted.retires)
+    if (hosted.is_serving())
       plan_passivation(now, hosted);
 }
 
@@ -361,7 +384,10 @@ void host::on_timer(time_point now, singleton& hosted) {
         plan_passivation(now, hosted);
       } else {
         hosted.may_passivate = now - hosted.active_at >= idle_timeout_of(hosted);
-        output_.emplace_back(host_output::check_idle{hosted.instance, hosted.may_passivate});
+        if (hosted.may_passivate && awaits_probe(now, hosted))
+          hosted.may_passivate = false;
+        else
+          output_.emplace_back(host_output::check_idle{hosted.instance, hosted.may_passivate});
       }
       return;
     case hand_over_step::letting_go:

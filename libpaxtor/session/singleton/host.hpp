@@ -27,7 +27,7 @@
 namespace paxtor::session {
 
 struct host_limits {
-  /// A peer has this long to let go, counted from its last answer about any singleton. A new
+  /// In a move, a peer has this long to let go, counted from its last answer about any key. A new
   /// instance also waits this long for its first peer before it may be passivated, and an early
   /// request for a handle at most this long for its start order.
   duration peer_timeout = std::chrono::seconds{5};
@@ -94,6 +94,10 @@ enum class work_left : std::uint8_t {
 ///    request that a peer holds back, so the host opens passages (R20), and then repeats step 1.
 /// 3. The instance is asked to exit, and is killed if it takes too long.
 /// If work is lost all the same, the reason of the end begins with `ended_with_loss`.
+///
+/// **Passivation** is never urgent, so it gives up on no peer and on no backlog. Callers wait
+/// meanwhile. Therefore an idle instance runs on until each of its peers has answered a recent
+/// probe. If a slow link had messages for it, those have arrived by then, and it is not idle.
 ///
 /// **Room.** A host that is full shortens all idle timeouts until a tenth of its capacity is free.
 /// Otherwise alarms and callers would wait for instances that have nothing to do.
@@ -200,6 +204,8 @@ private:
     /// It was killed at the move timeout.
     bool is_overdue = false;
     bool has_silent_peer = false;
+    /// A check has found that the instance has got through its backlog.
+    bool is_past_backlog = false;
     /// The first node whose handle has overflowed.
     std::string overflowed_node{};
     /// The node's leave has begun it. The cluster would take its end for the singleton's own, and
@@ -260,6 +266,11 @@ private:
     std::map<peer_id, std::optional<time_point>> holders;
     /// Requests that wait for the next instance.
     std::vector<handle_request> waiting;
+
+    /// Its instance runs, and nobody has asked for its end.
+    [[nodiscard]] bool is_serving() const {
+      return state == phase::running && step == hand_over_step::none && !stopped && !retires;
+    }
   };
 
   struct peer_state {
@@ -269,6 +280,10 @@ private:
     std::deque<std::uint64_t> to_ask;
     std::size_t unanswered = 0;
     time_point answered_at = time_point::min();
+    /// When the last probe was sent. All that the peer had sent before has arrived, unless
+    /// singletons still await that probe.
+    time_point probed_at = time_point::min();
+    std::set<std::uint64_t> await_probe;
   };
 
   [[nodiscard]] singleton* find(const term& name, token grant);
@@ -299,6 +314,9 @@ private:
   [[nodiscard]] duration shortened(duration usual) const;
   /// Zero: it is never passivated.
   [[nodiscard]] duration idle_timeout_of(const singleton& hosted) const;
+  /// True if a peer of the singleton must answer a probe first. That answer sets its timer.
+  [[nodiscard]] bool awaits_probe(time_point now, const singleton& hosted);
+  void end_probe(time_point now, peer_state& peer);
   /// Sets the timer for the next idle check, or retires the instance.
   void plan_passivation(time_point now, singleton& hosted);
 

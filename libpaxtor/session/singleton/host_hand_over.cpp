@@ -112,6 +112,8 @@ void host::on_let_go(time_point now, peer_id peer, const term& name, token grant
   const auto state = peers_.find(peer);
   if (state == peers_.end())
     return;
+  if (grant == host_output::probe_token)
+    return end_probe(now, state->second);
   state->second.answered_at = now;
   auto* hosted = find(name, grant);
   if (hosted == nullptr || hosted->step != hand_over_step::letting_go
@@ -138,11 +140,14 @@ void host::on_peer_gone(time_point now, peer_id peer) {
     std::erase_if(hosted.waiting, [peer](const auto& request) { return request.peer == peer; });
     continue_hand_over(now, hosted);
   }
+  end_probe(now, gone.mapped());
 }
 
 void host::time_out_holders(time_point now, singleton& hosted) {
   const auto latest = leave_ ? leave_->let_go_by : time_point::max();
   auto next = std::min(now + limits_.peer_timeout, latest);
+  if (is_passivation(hosted.reason) && now < latest && !canary("PASSIVATION_GIVES_UP_PEER"))
+    return set_timer(hosted, next); // An order may still make a move of it.
   std::vector<peer_id> silent;
   for (const auto& [peer, asked_at] : hosted.holders) {
     // A peer that lets go of other singletons is busy, and not gone.
@@ -196,6 +201,9 @@ void host::on_requests_checked(time_point now, local_actor_id instance, work_lef
   // A request may have passed behind an earlier check.
   if (round != state.round && !canary("OLD_CHECK_COUNTS"))
     work = work_left::backlog;
+  state.is_past_backlog = state.is_past_backlog || work != work_left::backlog;
+  if (is_passivation(hosted->reason) && !state.is_past_backlog)
+    state.released_at = now;
   // The rest of the time is for the instance to save its state.
   auto wait_until = *state.released_at + limits_.move_timeout / 2;
   if (leave_ && !canary("MOVE_IGNORES_GRACE"))
@@ -284,9 +292,9 @@ std::string host::describe_loss(const singleton& hosted, const lost_work& lost) 
     losses.emplace_back("it was killed at move_timeout");
   else if (lost.own_work && !state.is_finished)
     losses.emplace_back("it had to end with work left");
-  // Callers' nodes know a passivation by its reason, and these two are not the instance's fault.
-  if (state.has_silent_peer && !is_passivation(hosted.reason))
+  if (state.has_silent_peer)
     losses.emplace_back("a silent node may still have sent to it");
+  // Callers' nodes know a passivation by its reason, and this is not the instance's fault.
   if (!state.overflowed_node.empty() && !is_passivation(hosted.reason))
     losses.push_back("node " + state.overflowed_node + std::string{dropped_in_handle});
   if (lost.messages > 0)
