@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <mutex>
+#include <optional>
 #include <stdexcept>
 #include <string>
 
@@ -11,7 +13,9 @@
 #include <paxtor/cluster.hpp>
 
 #include "actors/api/reader_relay.hpp"
+#include "actors/common/subscription_end.hpp"
 #include "actors/singleton/singleton_proxy.hpp"
+#include "net/caf/runtime/running_actor.hpp"
 #include "net/caf/runtime/version.hpp"
 #include "net/telemetry/log.hpp"
 
@@ -21,6 +25,15 @@ namespace {
 
 /// A subscription to itself: (resubscribe_atom, the number of the attempt).
 using resubscribe_atom = detail::atom<"pxResub">;
+
+/// All subscriptions of the process share a limiter, because one cause makes them all fail.
+void warn_of_subscription(const std::string& key, const std::string& why) {
+  static std::mutex mutex;
+  static net::log_limiter failures{std::chrono::seconds{10}};
+  const std::lock_guard guard{mutex};
+  failures.log(net::level::warn, "a subscription keeps failing, and is tried again",
+               {{"name", key}, {"why", why}});
+}
 
 /// Stands for the reader at the singleton, so its end also ends the subscription there. It always
 /// has a timer or a request with a timeout, and those keep it alive.
@@ -35,7 +48,9 @@ public:
         reader_(std::move(reader)),
         singleton_(std::move(singleton)),
         key_(std::move(key)),
-        renewal_(renewal) {}
+        renewal_(renewal) {
+    end_.emplace(std::pair{&reader_.home_system(), reader_.id()}, [] { return true; });
+  }
 
   [[nodiscard]] const char* name() const override { return "paxtor.subscription"; }
 
@@ -56,6 +71,7 @@ public:
   }
 
   void on_exit() override {
+    end_.reset();
     // Otherwise they would keep this actor's memory for as long as they live.
     for (auto* watched : {&reader_, &singleton_, &instance_})
       if (const auto handle = std::exchange(*watched, nullptr))
@@ -66,6 +82,8 @@ private:
   static constexpr std::chrono::seconds request_timeout{30};
   static constexpr std::chrono::milliseconds first_pause{25};
   static constexpr std::chrono::milliseconds longest_pause{2000};
+  /// An instance that has lasted so long is healthy. It is also the longest pause after an end.
+  static constexpr std::chrono::milliseconds stable_after{10'000};
 
   void find_instance() {
     cluster::of(system())
@@ -80,8 +98,10 @@ private:
 
   void subscribe_at(const caf::actor& instance) {
     // After a reset, the new handle equals the dead one, but needs a monitor of its own.
-    if (instance.address().get() != instance_.address().get())
+    if (instance.address().get() != instance_.address().get()) {
       monitor(instance_ = instance);
+      found_at_ = std::chrono::steady_clock::now();
+    }
     // Through the named handle, which a hand-over holds back. If a later instance gets the request,
     // the monitor fires, and that only causes one more.
     request(singleton_, request_timeout, caf::subscribe_atom_v, caf::actor_cast<caf::actor>(this))
@@ -104,10 +124,9 @@ private:
   void on_error(std::uint64_t attempt, const caf::error& error) {
     // Every fail-over causes an error or two.
     if (pause_ == longest_pause || error == caf::sec::request_timeout)
-      failures_.log(net::level::warn, "a subscription keeps failing, and is tried again",
-                    {{"name", key_}, {"why", describe(error)}});
+      warn_of_subscription(key_, describe(error));
     if (attempt == attempt_)
-      retry();
+      retry(pause_, longest_pause);
   }
 
   void on_down(const caf::actor_addr& source) {
@@ -115,12 +134,17 @@ private:
       return quit();
     if (source.get() == instance_.address().get())
       instance_ = nullptr;
-    retry();
+    // Each attempt starts the singleton, which may accept the subscription and end again.
+    if (std::chrono::steady_clock::now() - found_at_ >= stable_after)
+      pause_after_end_ = first_pause;
+    if (pause_after_end_ >= longest_pause)
+      warn_of_subscription(key_, "its instance or its connection keeps ending");
+    retry(pause_after_end_, stable_after);
   }
 
-  void retry() {
-    delayed_send(this, pause_, resubscribe_atom::value, ++attempt_);
-    pause_ = std::min(2 * pause_, longest_pause);
+  void retry(std::chrono::milliseconds& pause, std::chrono::milliseconds longest) {
+    delayed_send(this, pause, resubscribe_atom::value, ++attempt_);
+    pause = std::min(2 * pause, longest);
   }
 
   /// Strong: between two instances, nobody else may have a handle of the reader.
@@ -130,9 +154,11 @@ private:
   std::string key_;
   std::chrono::milliseconds renewal_;
   std::chrono::milliseconds pause_ = first_pause;
+  std::chrono::milliseconds pause_after_end_ = first_pause;
+  std::chrono::steady_clock::time_point found_at_;
   /// The timers and answers of earlier attempts have no effect.
   std::uint64_t attempt_ = 0;
-  net::log_limiter failures_{std::chrono::minutes{1}};
+  std::optional<actors::subscription_end> end_;
 };
 
 bool is_ended_reader(const caf::actor& reader) {
@@ -155,33 +181,78 @@ caf::actor detail::start_subscription(const caf::actor& reader, const caf::actor
     reader, singleton, named->proxy()->name().text(), renewal);
 }
 
+struct subscribers::roster {
+  [[nodiscard]] bool has_reader() {
+    const std::lock_guard guard{mutex};
+    return !std::ranges::all_of(readers, is_ended_reader);
+  }
+
+  void forget_ended() {
+    // The last handle runs a destructor of the user's, for which the host must not wait.
+    std::set<caf::actor> ended;
+    const std::lock_guard guard{mutex};
+    for (auto next = readers.begin(); next != readers.end();)
+      if (const auto here = next++; is_ended_reader(*here))
+        ended.insert(readers.extract(here));
+    size_after_forgetting = readers.size();
+  }
+
+  /// The topic's actor holds it to change `readers`, and the host to read them.
+  std::mutex mutex;
+  std::set<caf::actor> readers;
+  std::size_t size_after_forgetting = 0;
+  /// It reads the other members, so it must be destroyed first.
+  std::optional<actors::subscription_end> end;
+};
+
+subscribers::subscribers() = default;
+subscribers::subscribers(subscribers&& other) noexcept = default;
+subscribers::~subscribers() = default;
+
+subscribers::subscribers(const subscribers& other) {
+  if (other.roster_)
+    for (const auto& reader : other.roster_->readers)
+      add(reader);
+}
+
+subscribers& subscribers::operator=(subscribers other) noexcept {
+  roster_.swap(other.roster_);
+  return *this;
+}
+
 void subscribers::add_reader(const caf::actor& reader, const caf::message& state) {
   if (is_ended_reader(reader))
     return;
+  if (!roster_)
+    roster_ = std::make_unique<roster>();
+  auto& all = *roster_;
+  if (const auto topic = net::actor_of_this_thread().id;
+      !all.end || all.end->actor().second != topic)
+    all.end.emplace(std::pair{&reader.home_system(), topic}, [&all] { return all.has_reader(); });
   // This bounds the set of an instance that never publishes, at a constant cost for each call.
-  if (readers_.size() > 2 * size_after_forgetting_)
-    forget_ended();
-  // After a reset, the dead handle equals the new one, and `insert` alone would keep the dead one.
-  readers_.erase(reader);
-  readers_.insert(reader);
+  if (all.readers.size() > 2 * all.size_after_forgetting)
+    all.forget_ended();
+  {
+    const std::lock_guard guard{all.mutex};
+    // After a reset, the dead handle equals the new one, and `insert` alone would keep it.
+    all.readers.erase(reader);
+    all.readers.insert(reader);
+  }
   if (!state.empty())
     caf::anon_send(reader, state);
 }
 
 void subscribers::send_to_all(const caf::message& event) {
-  forget_ended();
-  for (const auto& reader : readers_)
+  if (!roster_)
+    return;
+  roster_->forget_ended();
+  for (const auto& reader : roster_->readers)
     caf::anon_send(reader, event);
 }
 
-void subscribers::forget_ended() {
-  std::erase_if(readers_, is_ended_reader);
-  size_after_forgetting_ = readers_.size();
-}
-
 std::size_t subscribers::size() const {
-  return readers_.size()
-         - static_cast<std::size_t>(std::ranges::count_if(readers_, is_ended_reader));
+  const auto is_alive = [](const caf::actor& reader) { return !is_ended_reader(reader); };
+  return roster_ ? static_cast<std::size_t>(std::ranges::count_if(roster_->readers, is_alive)) : 0;
 }
 
 } // namespace paxtor

@@ -12,6 +12,7 @@
 
 #include "actors/common/adoptions.hpp"
 #include "actors/common/boot_clock.hpp"
+#include "actors/common/subscription_end.hpp"
 #include "actors/singleton/host_actor.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "net/caf/runtime/type_facts.hpp"
@@ -99,7 +100,8 @@ void host_actor::survey(const instance& running, bool is_for_hand_over, int pass
 
 void host_actor::carry_out(const session::host_output::check_idle& output) {
   const auto& running = instances_.at(output.instance);
-  const bool active = running.traffic->is_active(running.actor);
+  const bool active =
+    running.traffic->is_active(running.actor) || has_subscription(*running.actor->get());
   // A survey wakes the actors, so only the check that would passivate them makes one.
   if (!active && output.is_last && waits_for_all_work(running))
     survey(running, false);

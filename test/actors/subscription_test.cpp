@@ -98,11 +98,20 @@ caf::behavior moody_publisher() {
   }};
 }
 
+/// Accepts each subscription, and ends.
+caf::behavior closed_publisher(self_ptr self) {
+  return {[self](caf::subscribe_atom, const caf::actor&) {
+    heard.add("asked");
+    paxtor::singleton_context::of(self).retire();
+  }};
+}
+
 [[maybe_unused]] const bool types_known = [] {
   more_types().push_back([](caf::actor_system_config& cfg) {
     paxtor::add_durable_type(cfg, "failing-reader", failing_reader, {.transactional = true});
     paxtor::add_actor_type(cfg, "publisher", publisher);
     paxtor::add_actor_type(cfg, "moody-publisher", moody_publisher);
+    paxtor::add_actor_type(cfg, "closed-publisher", closed_publisher);
   });
   return true;
 }();
@@ -251,6 +260,55 @@ TEST_CASE_FIXTURE(reader_stage, "subscription: a newer report ends the repeats o
   let_time_pass();
   CHECK(heard.count("stray") == 0);
   caf::anon_send_exit(observer, caf::exit_reason::user_shutdown);
+}
+
+TEST_CASE_FIXTURE(reader_stage, "subscription: an instance at either end of one is not idle") {
+  const auto reader = host.sys->spawn<caf::hidden>(puppet);
+  caf::actor other_end = reader;
+  paxtor::subscribers readers;
+  const auto subscribe = [&](const auto& self) {
+    other_end = paxtor::subscribe(self, host.api.name("topic", "moody-publisher"), 1h);
+  };
+  step begin = subscribe;
+  SUBCASE("it subscribes") {}
+  SUBCASE("its child does") {
+    begin = [&](self_ptr self) { subscribe(adopt_puppet(self)); };
+  }
+  SUBCASE("it has a subscriber") {
+    begin = [&](self_ptr) {
+      paxtor::subscribers original;
+      original.add(reader);
+      readers = original;
+    };
+  }
+  const auto handle = voter.api.name("k", "puppet", {}, {.idle_timeout = 2s});
+  paxtor::singleton_context context;
+  REQUIRE(ask(handle, [&](self_ptr self) {
+            begin(self);
+            context = paxtor::singleton_context::of(self);
+          }).ok());
+  const auto witness = context_of(voter.api.name("witness", "puppet", {}, {.idle_timeout = 3s}));
+  REQUIRE(eventually([&] { return !witness.valid(); }));
+  CHECK(context.reason() == paxtor::stop_reason::none);
+  caf::anon_send_exit(other_end, caf::exit_reason::user_shutdown);
+  CHECK(eventually([&] { return context.reason() == paxtor::stop_reason::idle; }));
+}
+
+TEST_CASE_FIXTURE(reader_stage, "subscription: many back off from a closed topic, and warn once") {
+  const caf::scoped_actor self{*voter.sys};
+  const auto began = std::chrono::steady_clock::now();
+  const auto log = logged_by([&] {
+    for (int topic = 0; topic < 5; ++topic)
+      paxtor::subscribe(self, voter.api.name(topic, "closed-publisher"), 1h);
+    CHECK(heard.gets("asked", 45));
+  });
+  const auto took = std::chrono::steady_clock::now() - began;
+  CHECK(took >= 6s); // Eight pauses that double from 25 ms.
+  int warnings = 0;
+  for (std::size_t at = 0; (at = log.find("keeps ending", at + 1)) != std::string::npos;)
+    ++warnings;
+  CHECK(warnings >= 1);
+  CHECK(warnings <= 1 + took / 10s);
 }
 
 } // namespace subscription_test

@@ -5,6 +5,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <memory>
 #include <set>
 #include <utility>
 
@@ -31,8 +32,9 @@ caf::actor start_subscription(const caf::actor& reader, const caf::actor& single
 /// a sender. The request is sent again when the instance or the connection has ended, after an
 /// error, which is logged, and every `renewal`. Events in between may be lost.
 ///
-/// The subscription keeps `self` alive. It ends when `self` quits, when this node leaves, or with
-/// an exit message to the returned actor. You need not keep that handle.
+/// The subscription keeps `self` alive, and its singleton from being idle. It ends when `self`
+/// quits, when this node leaves, or with an exit message to the returned actor. You need not keep
+/// that handle.
 ///
 /// ERRORS: throws std::invalid_argument unless `singleton` is a named handle, and `renewal` is
 /// between 1 ms and 24 h.
@@ -45,9 +47,15 @@ caf::actor subscribe(const Self& self, const Handle& singleton,
 }
 
 /// The subscribers of one instance. It forgets those that have ended, or whose connection has.
-/// Only one actor may use it.
+/// The instance is not idle while it has any. Only one actor may use this object.
 class subscribers {
 public:
+  subscribers();
+  subscribers(const subscribers& other);
+  subscribers(subscribers&& other) noexcept;
+  subscribers& operator=(subscribers other) noexcept;
+  ~subscribers();
+
   /// Adds `reader`, or renews its subscription. If `state` is given, the reader gets it as one
   /// message, ahead of later events. It makes up for the events that the reader has missed.
   template <class... Values>
@@ -66,10 +74,10 @@ public:
 private:
   void add_reader(const caf::actor& reader, const caf::message& state);
   void send_to_all(const caf::message& event);
-  void forget_ended();
 
-  std::set<caf::actor> readers_;
-  std::size_t size_after_forgetting_ = 0;
+  struct roster;
+  /// Null until the first reader.
+  std::unique_ptr<roster> roster_;
 };
 
 } // namespace paxtor
