@@ -77,6 +77,8 @@ json value_of(const lock_holder& x) {
   result["silent_ms"] = value_of(x.silent);
   result["release_due_in_ms"] = value_of(x.release_due_in);
   result["taken_from"] = x.taken_from ? value_of(*x.taken_from) : json(nullptr);
+  if (x.unreachable)
+    result["unreachable"] = true;
   if (x.max_holders > 1) {
     result["slot"] = x.slot;
     result["max_holders"] = x.max_holders;

@@ -186,6 +186,7 @@ caf::message_handler agent_actor::local() {
       armed_for_.reset();
       input turn{this};
       agent().time_of_day_is(turn.now, setup_.clock->now_ms());
+      report_stranded_owners();
       node_->tick(turn.now);
       report_lost_lease(turn.now);
     },
@@ -543,6 +544,19 @@ void agent_actor::frame(time_point now, const std::string& bytes) {
     ++bad_frames_;
 }
 
+void agent_actor::report_stranded_owners() {
+  for (const auto& [id, holder] : net::sent_actors::take_stranded(system())) {
+    const auto known = owners_.find(id);
+    if (known == owners_.end() || !known->second.granted
+        || std::exchange(known->second.is_stranded, true))
+      continue;
+    agent().set_unreachable(local_actor_id{id}, true);
+    log_.warn("nobody can reach a lock owner, because its last handle was lost with a connection: "
+              "to free its locks, restart the peer or this node",
+              {{"actor", id}, {"peer", holder}});
+  }
+}
+
 void agent_actor::owner_down(time_point now, const caf::down_msg& what) {
   const auto id = what.source.id();
   // Numbers are unique in one process only.
@@ -553,9 +567,11 @@ void agent_actor::owner_down(time_point now, const caf::down_msg& what) {
     setup_.peers->numbers().agent.hold.observe(now - *known->second.granted);
   if (known->second.granted && what.reason && what.reason == caf::exit_reason::unreachable)
     if (const auto holder = net::sent_actors::lost_holder_of(system(), id))
-      log_.warn("a lock owner has ended, because the node that kept its handle is gone: keep the "
-                "handle on the owner's own node",
+      log_.warn("a lock owner has ended, because the node that kept its handle is gone or has lost "
+                "it: keep the handle on the owner's own node",
                 {{"actor", id}, {"peer", *holder}});
+  if (known->second.is_stranded)
+    agent().set_unreachable(local_actor_id{id}, false);
   owners_.erase(known);
   if (owners_.empty())
     net::sent_actors::set_has_owners(system(), false);

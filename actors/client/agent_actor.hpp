@@ -115,6 +115,8 @@ private:
     caf::actor_addr who;
     /// When they got their first lock.
     std::optional<time_point> granted{};
+    /// The log has said that nobody can reach it.
+    bool is_stranded = false;
   };
 
   // -- agent_actor.cpp -------------------------------------------------------------------------
@@ -148,6 +150,8 @@ private:
   void link_changed(time_point now, const session::hello_frame& hello, bool up);
   void frame(time_point now, const std::string& bytes);
   void owner_down(time_point now, const caf::down_msg& what);
+  /// R19: tells the log and the leader of lock owners whose last handle was lost in a reset.
+  void report_stranded_owners();
   /// L5: `why` is not empty while this node's voters belong to another cluster.
   void on_replaced(const std::string& why);
   void on_io_stalled(bool stalled);

@@ -108,7 +108,7 @@ std::optional<local_actor_id> agent_actor::watch_sender() {
   // Once for each: its end says `owner_exited`, whatever it holds by then.
   const auto address = caf::actor_cast<caf::actor_addr>(sender);
   if (owners_.empty())
-    net::sent_actors::set_has_owners(system(), true);
+    net::sent_actors::set_has_owners(system(), setup_.names->policies().reset_keeps_owners);
   if (owners_.emplace(id, owner{address}).second)
     monitor_group(this->address(), sender);
   return local_actor_id{id};

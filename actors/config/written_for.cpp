@@ -40,8 +40,13 @@ result<actors::release_policies> actors::policies_for(const std::string& written
   }
   const bool knows_0_5 = release == 0 || release >= release_number(0, 5);
   const bool knows_0_6 = release == 0 || release >= release_number(0, 6);
-  return release_policies{knows_0_5, knows_0_5, knows_0_5,
-                          knows_0_6, knows_0_6, release >= release_number(0, 7)};
+  return release_policies{knows_0_5,
+                          knows_0_5,
+                          knows_0_5,
+                          knows_0_6,
+                          knows_0_6,
+                          release >= release_number(0, 7),
+                          release != release_number(0, 6)};
 }
 
 } // namespace paxtor

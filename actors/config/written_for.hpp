@@ -26,6 +26,9 @@ struct release_policies {
   /// A durable behavior with a catch-all gets no message that has an idempotency key. Some such
   /// programs work, so only a program that names 0.7 or later has this.
   bool refuses_catch_all = false;
+  /// After a reset, the actors that the peer has kept stay while this node has a lock owner. Only
+  /// 0.6 ended them: earlier releases kept each actor whose handle they had sent.
+  bool reset_keeps_owners = true;
 };
 
 /// `written_for` is that node option. If it is empty, the version counts that the program has asked

@@ -53,7 +53,10 @@ void send_as_burst(site& sender, const std::function<void()>& send) {
 
 /// The caller does not listen, and has wires to "desk" and "back". "desk" has one to "back".
 struct distant_members {
-  explicit distant_members(std::chrono::milliseconds ttl = 60s) : cluster{1, ttl} {
+  explicit distant_members(std::chrono::milliseconds ttl = 60s, const char* written_for = "")
+      : cluster{1, ttl}, caller{&cluster, "caller", false, [=](auto& options) {
+                                  options.written_for = written_for;
+                                }} {
     journal::clear();
     REQUIRE(answers(caller.named("desk")));
     REQUIRE(answers(caller.named("back")));
@@ -83,7 +86,7 @@ struct distant_members {
 
   test::nodes cluster;
   test::tcp_line line;
-  site caller{&cluster, "caller", false};
+  site caller;
   site desk{&cluster, "desk"};
   std::optional<site> back{std::in_place, &cluster, "back", true, line.in_front()};
   int witnesses = 0;
@@ -164,6 +167,37 @@ TEST_CASE("R19: an owner outlives a reset, and the log says when it ends with it
   });
   CHECK(log.find("a lock owner has ended") != std::string::npos);
   CHECK(log.find("peer=back") != std::string::npos);
+}
+
+TEST_CASE("R19: the log and why name an owner that nobody can reach after a reset") {
+  distant_members all{8s};
+  auto owner = all.lock_owner();
+  const auto id = std::to_string(owner.id());
+  const auto is_unreachable = [&] {
+    const caf::scoped_actor self{all.desk.system()};
+    const auto report = test::wait<paxtor::lock_report>(all.desk.api().why(self, "key")).value;
+    return nlohmann::json(report).at("holder").value("unreachable", false);
+  };
+  REQUIRE(ask<parcel>(all.caller.named("back"), parcel{"enlist", {}, "owner", owner}).ok());
+  all.line.reset();
+  REQUIRE(eventually([&] { return answers(all.caller.named("back")); }));
+  std::this_thread::sleep_for(12s); // The ttl, and a renewal. Its own node still has its handle.
+  CHECK_FALSE(is_unreachable());
+  const auto log = test::logged_by([&] {
+    owner = nullptr;
+    CHECK(eventually(is_unreachable));
+  });
+  CHECK(log.find(id, log.find("nobody can reach a lock owner")) != std::string::npos);
+  CHECK_FALSE(journal::has("owner ended"));
+}
+
+TEST_CASE("R19: in a program for 0.6, such an owner ends") {
+  distant_members all{8s, "0.6.0"};
+  REQUIRE(
+    ask<parcel>(all.caller.named("back"), parcel{"enlist", {}, "owner", all.lock_owner()}).ok());
+  all.line.reset();
+  REQUIRE(eventually([&] { return answers(all.caller.named("back")); }));
+  CHECK(journal::awaits("owner ended"));
 }
 
 TEST_CASE_FIXTURE(distant_members,

@@ -42,6 +42,13 @@ const char* ending(end_reason reason) {
   return "it left the cluster";
 }
 
+void print_if_unreachable(const lock_holder& holder) {
+  if (holder.unreachable)
+    std::cout << "  Nobody can reach " << show_owner(holder)
+              << ": its last handle was lost when a connection was reset.\n"
+                 "  To free the lock, restart that node, or the peer that its log names.\n";
+}
+
 void print_holder(const std::string& name, const lock_holder& holder) {
   std::cout << name << " is held by " << show_owner(holder) << show_since(holder.at) << ", token "
             << holder.token << (holder.kind == ownership::strict ? ", strict" : "") << ".\n";
@@ -55,6 +62,7 @@ void print_holder(const std::string& name, const lock_holder& holder) {
               << name << "\n";
     return;
   }
+  print_if_unreachable(holder);
   if (!holder.silent)
     return;
   std::cout << "  Its node last renewed its lease " << show(holder.silent) << " ago";
@@ -81,6 +89,8 @@ void print_shared(const std::string& name, const std::vector<lock_holder>& holde
                    "ended: paxtor release --force --node "
                 << printable(holder.node) << ' ' << name << '\n';
   }
+  for (const auto& holder : holders)
+    print_if_unreachable(holder);
 }
 
 void print_waiting(const lock_report& answer) {

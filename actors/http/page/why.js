@@ -94,6 +94,12 @@ function outlook(holder) {
       `If you know that it has ended: paxtor release --force ${holder.max_holders ? '--node NODE ' : ''}KEY.`
     );
   }
+  if (holder.unreachable) {
+    return (
+      'Nobody can reach its owner, whose last handle was lost when a connection was reset. ' +
+      'To free the lock, restart its node, or the peer that its log names.'
+    );
+  }
   if (holder.ownership === 'strict')
     return 'The lock does not expire: only proof that its owner has ended frees it.';
   const silent = holder.silent_ms ?? 0;

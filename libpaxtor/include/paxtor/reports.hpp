@@ -86,10 +86,12 @@ struct lock_holder : owner_info {
   std::optional<wall_time> at{};
   std::uint32_t slot = 0;        ///< as grant::slot
   std::uint32_t max_holders = 1; ///< its lock_options::holders
+  /// Its last handle was lost when a connection was reset, so nobody can tell it to end.
+  bool unreachable = false;
   bool operator==(const lock_holder&) const = default;
   void fields(auto& archive) {
     archive(node, node_id, session, actor, token, kind, session_open, silent, release_due_in,
-            taken_from, note, at, slot, max_holders);
+            taken_from, note, at, slot, max_holders, unreachable);
   }
 };
 
@@ -351,7 +353,8 @@ struct lock_report {
 /// The message that cluster::observe sends.
 struct holder_report {
   std::string key{};
-  /// The oldest first, without `silent`, `release_due_in` and `taken_from`. Empty: it has none.
+  /// The oldest first, without `silent`, `release_due_in`, `taken_from` and `unreachable`.
+  /// Empty: it has none.
   std::vector<lock_holder> holders{};
   /// False: this node cannot ask the cluster, and `holders` are the last that it knew.
   bool current = false;

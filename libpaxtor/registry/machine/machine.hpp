@@ -221,6 +221,8 @@ struct silence {
   duration ttl{0};
   /// As in node_report.
   std::optional<std::chrono::milliseconds> clock_offset{};
+  /// The actors for which lock_holder::unreachable is true.
+  std::vector<std::uint64_t> unreachable_owners{};
 };
 
 using silences = std::map<session_id, silence>;

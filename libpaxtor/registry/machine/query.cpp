@@ -116,6 +116,8 @@ lock_report machine::impl::report_of(const std::string& key, const lock& x, cons
     if (canary("WHY_LIES"))
       holder.actor = 0;
     add_silence(holder, id.session, silent, record->strict == 1);
+    if (const auto heard = silent.find(id.session); heard != silent.end())
+      holder.unreachable = std::ranges::count(heard->second.unreachable_owners, holder.actor) > 0;
     if (holder.release_due_in)
       *holder.release_due_in += std::chrono::milliseconds{held.delay_of(key, id)};
     if (!result.holder)

@@ -117,6 +117,12 @@ public:
   void follow_promise(time_point now, bool waives);
   /// Tells the time of day, in ms since 1970. Renewals carry it to the leader.
   void time_of_day_is(time_point now, std::uint64_t unix_ms) { io_.wall = {now, unix_ms}; }
+  /// Renewals tell the leader of the owners that nobody can reach, so that `why` can name them.
+  void set_unreachable(local_actor_id owner, bool is_unreachable) {
+    std::erase(io_.unreachable_owners, owner.value);
+    if (is_unreachable && io_.unreachable_owners.size() < max_unreachable_owners)
+      io_.unreachable_owners.push_back(owner.value);
+  }
   /// How far this node's time of day is ahead of the leader's, if the leader has told it.
   [[nodiscard]] std::optional<std::chrono::milliseconds> clock_offset() const {
     return session_.clock_offset;

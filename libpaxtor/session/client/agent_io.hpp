@@ -27,6 +27,8 @@ struct agent_io {
   /// Renewals carry the time of day, for the cluster's time (C8) and for operators.
   wall_reading wall{};
   paxos::loss_probe losses{};
+  /// As in `renew`.
+  std::vector<std::uint64_t> unreachable_owners{};
 
   void tell(notice what) { out.notices.push_back(std::move(what)); }
 

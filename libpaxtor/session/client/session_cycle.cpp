@@ -96,7 +96,8 @@ void session_cycle::drive() {
 void session_cycle::send_renewal() {
   // S4: noted before it leaves, never after.
   const auto number = session_.lease.renew(io_.now);
-  io_.send(renew{session_.id, number, session_.seen.watermark(), io_.wall.ms_at(io_.now)});
+  io_.send(renew{session_.id, number, session_.seen.watermark(), io_.wall.ms_at(io_.now),
+                 io_.unreachable_owners});
   io_.finder.sent(io_.now);
 }
 

@@ -101,6 +101,8 @@ void lessor::on_renew(time_point now, node_id from, const renew& what) {
     session.heard = std::max(session.heard, now);
     session.clock_offset = clock_offset(now, what.unix_ms);
     session.clock = wall_reading{now, what.unix_ms};
+    if (what.unreachable_owners.size() <= max_unreachable_owners)
+      session.unreachable_owners = what.unreachable_owners;
   }
   if (waiting_ >= max_waiting) {
     io_.say_overloaded(from);
@@ -224,7 +226,8 @@ registry::silences lessor::silences(time_point now) const {
     auto silent = now - session.heard;
     const auto ttl = ttl_of(session);
     auto due = std::max(duration{0}, io_.options.expire_after(ttl) - silent);
-    result.emplace(id, registry::silence{silent, due, ttl, session.clock_offset});
+    result.emplace(
+      id, registry::silence{silent, due, ttl, session.clock_offset, session.unreachable_owners});
   }
   return result;
 }

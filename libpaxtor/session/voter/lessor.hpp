@@ -96,6 +96,8 @@ private:
     /// The node's time of day by its last renewal. nullopt: its session is older than this epoch,
     /// and it has not renewed since.
     std::optional<wall_reading> clock = wall_reading{};
+    /// By the last renewal.
+    std::vector<std::uint64_t> unreachable_owners{};
   };
   struct waiting_renew {
     node_id node;

@@ -30,6 +30,9 @@ struct submit {
   void fields(auto& archive) { archive(commands, patient); }
 };
 
+/// A renewal must stay small.
+inline constexpr std::size_t max_unreachable_owners = 100;
+
 /// S1: keep my session open. `watermark`: the last effects_for::at that was taken.
 struct renew {
   session_id session;
@@ -37,7 +40,11 @@ struct renew {
   index watermark;
   /// The node's time of day, for people. 0: it is not known.
   std::uint64_t unix_ms = 0;
-  void fields(auto& archive) { archive(session, n, watermark, unless_default{unix_ms}); }
+  /// The actors for which lock_holder::unreachable is true.
+  std::vector<std::uint64_t> unreachable_owners{};
+  void fields(auto& archive) {
+    archive(session, n, watermark, unless_default{unix_ms}, unless_default{unreachable_owners});
+  }
 };
 
 /// A linearizable question.

@@ -118,6 +118,15 @@ std::vector<std::uint64_t> route_table::on_peer_gone(const node_key& peer) {
   return local;
 }
 
+std::vector<std::uint64_t> route_table::stranded_by(const node_key& peer) const {
+  std::vector<std::uint64_t> local;
+  for (auto at = routes_.lower_bound({self_, 0}); at != routes_.end() && at->first.node == self_;
+       ++at)
+    if (at->second.holders.empty() && std::ranges::count(at->second.lost_holders, peer) > 0)
+      local.push_back(at->first.id);
+  return local;
+}
+
 void route_table::on_offer(const node_key& way, const route_offer& offer) {
   if (offer.actor.node == self_ || (way != self_ && !peers_.contains(way)))
     return;

@@ -109,6 +109,8 @@ public:
   void on_link_down(const node_key& peer);
   /// Ends the holds of the peer's lost wires. Returns the local actors that they had.
   std::vector<std::uint64_t> on_peer_gone(const node_key& peer);
+  /// The local actors that lost wires of this peer have held, and that no wire holds now.
+  [[nodiscard]] std::vector<std::uint64_t> stranded_by(const node_key& peer) const;
   void on_offer(const node_key& way, const route_offer& offer);
   /// The actor has ended, or with `is_unreachable`, `way` has only lost its own way to it.
   void on_down(const node_key& way, const actor_key& actor, bool is_unreachable);

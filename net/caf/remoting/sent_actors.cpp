@@ -60,6 +60,19 @@ std::optional<std::string> sent_actors::lost_holder_of(caf::actor_system& sys, c
   return noted != sent.lost_holders_.end() ? std::optional{noted->second} : std::nullopt;
 }
 
+void sent_actors::note_stranded(caf::actor_id id, const std::string& holder) {
+  const std::lock_guard guard{stranded_mutex_};
+  stranded_.insert_or_assign(id, holder);
+}
+
+std::map<caf::actor_id, std::string> sent_actors::take_stranded(caf::actor_system& sys) {
+  const auto* links = links_module::of(sys);
+  if (links == nullptr)
+    return {};
+  const std::lock_guard guard{links->sent().stranded_mutex_};
+  return std::exchange(links->sent().stranded_, {});
+}
+
 void sent_actors::sweep(caf::actor_system& sys) {
   using session::handle_use;
   // An actor may end while this thread has its last reference. Its destructor is a user's code.

@@ -29,7 +29,7 @@ public:
   /// The entry stays until the actor ends: its handle has gone where nobody releases it.
   static void keep(caf::actor_system& sys, caf::actor_id id);
 
-  /// Whether any actor of this node holds or awaits a lock.
+  /// Whether any actor of this node holds or awaits a lock that must outlast a reset.
   static void set_has_owners(caf::actor_system& sys, bool has_owners);
   [[nodiscard]] bool has_owners() const { return has_owners_; }
 
@@ -38,6 +38,12 @@ public:
   /// The name of that node, for the log. Only the latest notes are kept.
   [[nodiscard]] static std::optional<std::string> lost_holder_of(caf::actor_system& sys,
                                                                  caf::actor_id id);
+
+  /// Only a handle that `holder` has lost in a reset keeps the actor alive. It is noted again and
+  /// again while that lasts.
+  void note_stranded(caf::actor_id id, const std::string& holder);
+  /// The notes since the last call.
+  [[nodiscard]] static std::map<caf::actor_id, std::string> take_stranded(caf::actor_system& sys);
 
   /// Our broker calls it for as long as this is not empty.
   void sweep(caf::actor_system& sys);
@@ -50,6 +56,9 @@ private:
   std::map<caf::actor_id, std::string> lost_holders_;
   /// Their keys, in the order of the notes.
   std::deque<caf::actor_id> noted_;
+  /// The agent asks for these, and must not wait for a sweep.
+  std::mutex stranded_mutex_;
+  std::map<caf::actor_id, std::string> stranded_;
 };
 
 } // namespace paxtor::net

@@ -159,7 +159,13 @@ private:
     std::uint64_t node = 0;
     linked_member member;
     int sweeps_unlinked = 0;
+    /// Since the last `report_stranded`.
+    int sweeps_back = 0;
+    bool has_warned = false;
   };
+
+  /// Finds the actors that only the peer's dead handles keep alive.
+  void report_stranded(const session::node_key& peer, lost_peer& lost);
 
   struct open_flush {
     flush_order order;

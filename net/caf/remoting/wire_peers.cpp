@@ -7,6 +7,7 @@
 #include "net/caf/remoting/wire.hpp"
 #include "net/caf/remoting/wire_broker.hpp"
 #include "net/caf/runtime/actor_ids.hpp"
+#include "net/telemetry/log.hpp"
 
 namespace paxtor::net {
 
@@ -96,6 +97,8 @@ void wire_broker::sweep_peers() {
       wires_.contains(at->first) || (hub.find_linked && hub.find_linked(lost.node));
     if (is_back && sent_->has_owners()) {
       lost.sweeps_unlinked = 0;
+      if (outlasts_lease(++lost.sweeps_back, lost.member))
+        report_stranded(at->first, lost);
     } else if (has_stopped || outlasts_lease(++lost.sweeps_unlinked, lost.member)) {
       for (const auto id : routes_.on_peer_gone(at->first))
         if (id < instance_id_base)
@@ -104,6 +107,24 @@ void wire_broker::sweep_peers() {
     }
   }
   carry_out(no_way_left());
+}
+
+void wire_broker::report_stranded(const session::node_key& peer, lost_peer& lost) {
+  lost.sweeps_back = 0;
+  auto stranded = routes_.stranded_by(peer);
+  // This broker and CAF's registry each have a reference. Any further one is the program's.
+  std::erase_if(stranded, [this](caf::actor_id id) {
+    const auto kept = kept_.find({self_, id});
+    return id >= instance_id_base || kept == kept_.end() || kept->second.actor->strong_refs > 2;
+  });
+  for (const auto id : stranded)
+    sent_->note_stranded(id, lost.member.name);
+  // Nobody can tell whether one of them keeps the handle of a lock owner.
+  if (!stranded.empty() && !std::exchange(lost.has_warned, true))
+    log(level::warn,
+        "a connection was reset, and actors that only the peer could reach stay alive, with any "
+        "locks that they or their children hold: to end them, restart the peer or this node",
+        {{"peer", lost.member.name}, {"actors", stranded.size()}, {"first", stranded.front()}});
 }
 
 // -- probes ---------------------------------------------------------------------------------------
