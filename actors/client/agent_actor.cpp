@@ -400,10 +400,13 @@ void agent_actor::take(const session::fence& what) {
   }
   // First all of them, then a word about it.
   net::actor_set blocked;
+  std::vector<std::string_view> cut_short;
   for (auto id : what.owners) {
     const auto known = owners_.find(id.value);
     const auto owner =
       known != owners_.end() ? caf::actor_cast<caf::strong_actor_ptr>(known->second.who) : nullptr;
+    if (owner && !known->second.with_lock_key.empty())
+      cut_short.emplace_back(known->second.with_lock_key);
     if (owner)
       blocked.merge(kill_with_children(owner));
   }
@@ -414,6 +417,10 @@ void agent_actor::take(const session::fence& what) {
   const auto blocking = blocked.size();
   if (blocking > 0)
     setup_.names->refuse_requests_of(blocked);
+  if (leaving && !cut_short.empty())
+    log_.warn("the node leaves while a with_lock function runs, which may be cut short: wait for "
+              "its answer before the node leaves, also on SIGTERM",
+              {{"key", std::string{cut_short.front()}}, {"functions", cut_short.size()}});
   // That they end with their node's stay is what its program wants.
   const auto say = leaving && blocking == 0 ? &net::logger::info : &net::logger::warn;
   (log_.*say)(blocking == 0 ? "killing lock owners and singletons"

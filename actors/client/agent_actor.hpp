@@ -117,6 +117,8 @@ private:
     std::optional<time_point> granted{};
     /// The log has said that nobody can reach it.
     bool is_stranded = false;
+    /// The first key for which it runs the function of a with_lock. Empty for other owners.
+    std::string with_lock_key{};
   };
 
   // -- agent_actor.cpp -------------------------------------------------------------------------

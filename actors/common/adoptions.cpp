@@ -68,11 +68,18 @@ adoption_directory& directory_of_adoptions() {
   return directory;
 }
 
+/// Call it before the child is killed. `instance` is null if its parent is no singleton.
+void count_lost_messages(const caf::strong_actor_ptr& child,
+                         const std::shared_ptr<detail::instance_state>& instance) {
+  if (instance)
+    net::count_unhandled(child, [instance](auto count) { instance->count_lost_by_child(count); });
+}
+
 void on_member_exited(const caf::actor_system* system, local_actor_id actor) {
   auto& directory = directory_of_adoptions();
   std::unique_lock guard{directory.mutex};
   auto& adoptions = directory.systems.at(system);
-  // A child that ends by itself takes its own children along, which is no loss of the hand-over.
+  // A child that ends by itself takes its own children along, which is no loss of the instance.
   const auto instance = adoptions.members.at(actor).instance;
   adoptions.groups.on_exited(actor);
   const auto output = adoptions.groups.take_output();
@@ -85,8 +92,7 @@ void on_member_exited(const caf::actor_system* system, local_actor_id actor) {
     directory.systems.erase(system);
   guard.unlock();
   for (const auto& child : to_kill) {
-    if (instance && instance->reason() != stop_reason::none)
-      net::count_unhandled(child, [instance](auto count) { instance->count_lost_by_child(count); });
+    count_lost_messages(child, instance);
     net::kill(child);
   }
   for (const auto& root : ended)
@@ -154,15 +160,18 @@ net::actor_set kill_with_children(const caf::strong_actor_ptr& root) {
       blocking.insert(member.get());
   };
   std::vector<caf::strong_actor_ptr> children;
+  std::shared_ptr<detail::instance_state> instance;
   auto& directory = directory_of_adoptions();
   std::unique_lock guard{directory.mutex};
   if (auto* adoptions = directory.find(*root->home_system, local_actor_id{root->id()})) {
+    instance = adoptions->members.at(local_actor_id{root->id()}).instance;
     adoptions->groups.stop(local_actor_id{root->id()});
     children = adoptions->handles_of(adoptions->groups.take_output().kill);
   }
   guard.unlock();
   kill(root);
   for (auto& child : children) {
+    count_lost_messages(child, instance);
     kill(child);
     const net::guest last{std::move(child)};
   }

@@ -181,7 +181,7 @@ public:
   /// trace of it.
   void set_group(caf::actor_id root) { group_ = root; }
   [[nodiscard]] caf::actor_id group() const { return group_; }
-  /// Messages that its children had not handled when its hand-over ended them.
+  /// Messages that its children had not handled when they ended with it.
   void count_lost_by_child(std::uint64_t messages) { lost_by_children_ += messages; }
   [[nodiscard]] std::uint64_t lost_by_children() const { return lost_by_children_; }
 

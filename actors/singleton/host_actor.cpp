@@ -276,7 +276,9 @@ void host_actor::on_down(const caf::down_msg& down) {
   if (mailboxes_ && state.lost_by_children() > 0)
     mailboxes_->on_dropped(
       state.key(), state.lost_by_children(),
-      "the instance ended before its children had handled them: quit only when they have answered");
+      failed ? "the instance failed before its children had handled them"
+             : "the instance ended before its children had handled them: quit only when they have "
+               "answered");
   if (mailboxes_ && state.refused() > 0)
     mailboxes_->on_dropped(state.key(), state.refused(), "the instance was ending");
   const net::guest last{std::move(known->second.actor)};

@@ -190,6 +190,22 @@ TEST_CASE_FIXTURE(stage, "instance end: the host counts the one-way messages of 
   }
 }
 
+TEST_CASE_FIXTURE(stage, "instance end: the host counts what the children of a failed one lose") {
+  const auto handle = voter.api.name("k", "puppet");
+  const auto child = child_of(handle);
+  const auto sibling = child_of(handle);
+  const gate busy;
+  busy.hold(child);
+  tell(child, job, 100);
+  tell(handle, [&](self_ptr self) { self->link_to(child), self->quit(caf::sec::runtime_error); });
+  REQUIRE(eventually([&] { return has_ended(sibling); }));
+  let_time_pass();
+  busy.open();
+  REQUIRE(eventually([&] { return ask(handle).ok(); }));
+  CHECK(jobs < 100);
+  CHECK(host.api.status().dropped_messages == 100 - jobs);
+}
+
 TEST_CASE_FIXTURE(stage, "instance end: the host counts a message that was still on the wire") {
   namespace net = paxtor::net;
   const auto handle = voter.api.name("k", "puppet");

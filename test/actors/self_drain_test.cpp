@@ -9,6 +9,7 @@
 
 #include <unistd.h>
 
+#include "test/actors/logged_by.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace self_drain_test {
@@ -153,6 +154,25 @@ TEST_CASE("drain_and_leave: messages that wait in the node's handles are deliver
   CHECK_FALSE(drained.get());
   const caf::scoped_actor self{*cluster[0].sys};
   CHECK(wait<int>(self->request(sink(cluster[0]), patience, inc_atom::value, 0)).value == 2000);
+}
+
+TEST_CASE("drain_and_leave: it warns of a with_lock function that it cuts short") {
+  nodes cluster{1, 30s};
+  for (const bool is_cut : {true, false}) {
+    auto& worker = add_to_pool(cluster, is_cut ? "busy" : "done");
+    const owner ordinary{worker, "a-lock"};
+    const caf::scoped_actor self{*worker.sys};
+    std::atomic<bool> runs = false;
+    auto call = worker.api.with_lock(self, "the-job", [&](const paxtor::grant& held) {
+      for (runs = true; is_cut && held.valid();)
+        std::this_thread::sleep_for(1ms);
+      return 0;
+    });
+    REQUIRE((is_cut ? eventually([&] { return runs.load(); }) : answer_of<int>(call).ok()));
+    const auto log = logged_by([&] { (void)worker.api.drain_and_leave(patience); });
+    CHECK((log.find("with_lock function") != std::string::npos) == is_cut);
+    CHECK((log.find("the-job") != std::string::npos) == is_cut);
+  }
 }
 
 TEST_CASE("serve: it returns when the node has left, and not before") {
