@@ -277,16 +277,12 @@ bool proxy_state::holds_request_of_singleton() {
 void proxy_state::let_pass(session::passage_for senders) {
   std::unique_lock guard{mutex_};
   told_of_singleton_ = false;
-  std::set<caf::actor_id> admitted;
-  (void)waiting_.any_of([&](const waiting_message& message) {
-    if (const auto instance = singleton_behind(table_->system(), message);
-        instance
-        && (senders == session::passage_for::all_singletons
-            || instance->reason() != stop_reason::none))
-      admitted.insert(message.sender);
-    return false;
-  });
-  const auto is_admitted = [&admitted](caf::actor_id sender) { return admitted.contains(sender); };
+  const auto is_admitted = [&](const waiting_message& message) {
+    const auto instance = singleton_behind(table_->system(), message);
+    return instance
+           && (senders == session::passage_for::all_singletons
+               || instance->reason() != stop_reason::none);
+  };
   std::size_t offered = 0;
   auto passed = waiting_.let_pass(is_admitted, [&](waiting_message& message) {
     return held_ && ++offered <= messages_per_part

@@ -187,7 +187,7 @@ TEST_CASE_FIXTURE(deploy, "hand-over: a child may await its own singleton") {
   await_jobs(1);
 }
 
-TEST_CASE_FIXTURE(deploy, "hand-over: a passage keeps its sender's order, and takes nothing else") {
+TEST_CASE_FIXTURE(deploy, "hand-over: a passage takes all earlier one-way messages along") {
   const auto handle = host.api.name("k", "puppet");
   const auto token = context_of(handle).token();
   const auto child = child_of(handle);
@@ -204,6 +204,7 @@ TEST_CASE_FIXTURE(deploy, "hand-over: a passage keeps its sender's order, and ta
   drain();
   await_closed("k");
   const caf::scoped_actor outsider{*host.sys};
+  outsider->send(handle, message_for(note('w')));
   (void)outsider->request(handle, patience, caf::get_atom_v, message_for(note('x')));
   // More than one part of a backlog.
   constexpr int many = 2500;
@@ -213,10 +214,10 @@ TEST_CASE_FIXTURE(deploy, "hand-over: a passage keeps its sender's order, and ta
             call("k", "puppet", note('b'), [](self_ptr) {})(self);
             tell(handle, note('c'));
           }).ok());
-  await_jobs(many + 2);
+  await_jobs(many + 3);
   slow.open();
-  await_jobs(many + 4);
-  CHECK(seen == "a old, b old, x new, c new, ");
+  await_jobs(many + 5);
+  CHECK(seen == "w old, a old, b old, x new, c new, ");
 }
 
 TEST_CASE_FIXTURE(deploy, "hand-over: quits_when_ready ignores its own open requests") {

@@ -84,7 +84,7 @@ public:
 
   void let_pass(session::passage_for senders) override {
     told_of_singleton_ = false;
-    (void)waiting_.let_pass([&](std::uint64_t sender) { return is_among(sender, senders); },
+    (void)waiting_.let_pass([&](const auto& request) { return is_among(request.sender, senders); },
                             [this](const waiting_request& request) {
                               if (passage_)
                                 pass_on(request.number, *passage_);

@@ -794,7 +794,7 @@ TEST_CASE("R20: a handle that the host has denied tells it of an overflow, once"
   CHECK(f.overflows == 1);
 }
 
-TEST_CASE("R20: a request that passes takes its sender's earlier messages along") {
+TEST_CASE("R20: a request that passes overtakes only the requests of other actors") {
   struct message {
     char letter;
     std::uint64_t sender;
@@ -804,6 +804,7 @@ TEST_CASE("R20: a request that passes takes its sender's earlier messages along"
   // The letter of a request is a capital.
   for (const auto& next : {message{'a', 1, false},
                            {'B', 2, true},
+                           {'X', 3, true},
                            {'c', 3, false},
                            {'D', 1, true},
                            {'E', 1, true},
@@ -813,7 +814,7 @@ TEST_CASE("R20: a request that passes takes its sender's earlier messages along"
   const auto pass_until = [&waiting](char refused) {
     std::string letters;
     for (const auto& passed :
-         waiting.let_pass([](std::uint64_t sender) { return sender != 2; },
+         waiting.let_pass([](const message& next) { return next.sender == 1; },
                           [refused](const message& next) { return next.letter != refused; }))
       letters += passed.letter;
     return letters;
@@ -821,9 +822,13 @@ TEST_CASE("R20: a request that passes takes its sender's earlier messages along"
   waiting.lend_first();
   CHECK(pass_until('-').empty());
   waiting.on_returned();
-  CHECK(pass_until('E') == "aD");
+  CHECK(pass_until('E') == "aXcD");
   CHECK(pass_until('-') == "EF");
-  CHECK(waiting.size() == 3);
+  CHECK(waiting.size() == 2);
+  // An anonymous message may be anybody's.
+  waiting.push({'h', 0, false});
+  waiting.push({'I', 1, true});
+  CHECK(pass_until('-') == "BghI");
 }
 
 } // namespace paxtor::session::agent_test::name_resolver_test

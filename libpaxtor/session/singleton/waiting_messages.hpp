@@ -5,9 +5,10 @@
 #include <cstdint>
 #include <iterator>
 #include <list>
-#include <map>
 #include <optional>
+#include <set>
 #include <utility>
+#include <vector>
 
 #include "libpaxtor/base/check.hpp"
 
@@ -65,28 +66,29 @@ public:
   }
   [[nodiscard]] std::list<Message> take_all() { return std::exchange(waiting_, {}); }
 
-  /// R20: offers `pass_on` the requests of the senders that `is_admitted` accepts, and all that
-  /// each has sent before them. It stops at the first for which that returns false, and returns
-  /// those before. A Message needs the members `sender`, a number, and `is_request`.
+  /// R20: offers `pass_on` the requests that `is_admitted` accepts, in their order with all
+  /// messages that they must not overtake. It stops at the first for which that returns false, and
+  /// returns those before. A Message needs the members `is_request` and `sender` (0: unknown).
+  ///
+  /// Only another actor's request may be overtaken: its reply tells that actor when it has run.
+  /// If those passed too, they could keep bringing new work, and the move would never end.
   [[nodiscard]] std::list<Message> let_pass(const auto& is_admitted, const auto& pass_on) {
-    std::map<std::uint64_t, std::size_t> requests;
-    for (const auto& message : waiting_)
-      if (message.is_request && may_pass())
-        ++requests[message.sender];
-    std::erase_if(requests, [&](const auto& sender) { return !is_admitted(sender.first); });
-    std::list<Message> passed;
-    for (auto next = waiting_.begin(); !requests.empty();) {
-      const auto here = next++;
-      const auto left = requests.find(here->sender);
-      if (left == requests.end()
-          || (!here->is_request && !loan_rules::request_takes_earlier_messages_along()))
-        continue;
-      if (!pass_on(*here))
-        break;
-      if (here->is_request && --left->second == 0)
-        requests.erase(left);
-      passed.splice(passed.end(), waiting_, here);
+    std::vector<typename std::list<Message>::iterator> chosen;
+    std::set<std::uint64_t> senders;
+    for (auto next = waiting_.end(); may_pass() && next != waiting_.begin();) {
+      const auto& message = *--next;
+      const bool passes =
+        message.is_request
+          ? senders.contains(message.sender) || senders.contains(0) || is_admitted(message)
+          : !chosen.empty() && loan_rules::request_takes_earlier_messages_along();
+      if (passes) {
+        chosen.push_back(next);
+        senders.insert(message.sender);
+      }
     }
+    std::list<Message> passed;
+    for (; !chosen.empty() && pass_on(*chosen.back()); chosen.pop_back())
+      passed.splice(passed.end(), waiting_, chosen.back());
     return passed;
   }
 
