@@ -95,7 +95,7 @@ TEST_CASE("R21: no wrong count fills the memory") {
       host.flood();
       host.finish();
     }
-    REQUIRE(host.peak < limit - 4 * mib);
+    REQUIRE(host.peak < limit - 2 * mib);
   }
 }
 
@@ -197,6 +197,15 @@ TEST_CASE("R21: an allocator that keeps freed memory leaves the floor") {
     host.finish();
   }
   CHECK(host.peak < limit - 16 * mib);
+}
+
+TEST_CASE("R21: a flood that counts far too little does not take the floor from quiet keys") {
+  process host;
+  host.counts = host.takes / 400;
+  host.flood();
+  CHECK(host.peak < limit - 10 * mib);
+  CHECK_FALSE(host.offer(0));
+  CHECK(host.allowance.with_floor(host.floor, host.waiting * host.counts).has_room(mib / 8));
 }
 
 } // namespace memory_rule_test

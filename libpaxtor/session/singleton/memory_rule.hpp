@@ -57,7 +57,8 @@ struct backlog_allowance {
 ///
 /// The growth may as well be the program's own data, or memory that its allocator keeps. So all
 /// queues share a *floor*, in which their counts are trusted. It ends only if the process keeps
-/// growing into the second half of the reserve while messages wait.
+/// growing into the second half of the reserve while messages wait: first for the long queues, and
+/// in the last quarter for all.
 class memory_rule {
 public:
   /// The reserve is this part of all that the process has or can get. It takes what comes between
