@@ -37,6 +37,5 @@ endfunction()
 paxtor_rehearsal_test("the judge finds planted faults, and no others" ledger_test.py)
 # The long times let a busy machine stand still without a finding.
 paxtor_rehearsal_test("a short day leaves the ledger whole" rehearse.py "${PROJECT_BINARY_DIR}" --deploys 4 --calm 0
-                      --events passivation,burst,pause,reset,minority,flood
                       --ttl 60 --grace 120 --move-timeout 120 --patience 120)
 set_tests_properties("rehearsal: a short day leaves the ledger whole" PROPERTIES RUN_SERIAL TRUE)

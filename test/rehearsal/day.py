@@ -10,25 +10,39 @@ import signal
 import sys
 import time
 from argparse import Namespace
+from collections import Counter
 from collections.abc import Callable
 
-from ledger import BULKY, FAULTS, Ledger
+from faults import FAULTS, FLOODED_KEY
+from ledger import BULKY, Ledger
+from message import REQUESTS
 from network import Network
-from nodes import GATEWAYS, HOSTS, OLD_NODES, PORTS, VOTERS, Nodes
+from nodes import GATEWAYS, HOSTS, MIB, OLD_NODES, PORTS, VOTERS, Nodes
+from planting import bystanders, overlooked
 
 # For each part of the service: the actions of a gateway, and the mean time between two of them in ms. 0: only once.
 PARTS = {"chat": {"chat": 200}, "durable_chat": {"durable_chat": 400}, "carts": {"cart": 500},
          "supervisor": {"supervisor": 200}, "poller": {"poller": 300}, "subscribers": {"subscriber": 0, "guest": 1500},
-         "rosters": {"roster": 4000}, "dispatcher": {"client": 500, "visitor": 300}, "reports": {"report": 5000}}
-EVENTS = ("passivation", "burst", "pause", "reset", "minority", "flood")
+         "rosters": {"roster": 4000}, "dispatcher": {"client": 500, "visitor": 300}, "reports": {"report": 5000},
+         "bulletin": {"watcher": 0, "board": 0}, "payments": {"payment": 300}, "imports": {"import": 500}}
+EVENTS = ("passivation", "burst", "move", "cache", *FAULTS)
 DEPLOYS = ("drain", "sigterm")
 PAUSE_SECONDS = 4
 FLOOD_SECONDS = 15
+# The flood's errors can fill the connection to its sender, which may then refuse large replies too.
+FLOODER = "g3"
+UPLOAD_SECONDS = 9
 BURST_RESULTS, BURST_ROSTERS = 16, 5
+RUSH_CALLS, RUSH_PARTS = 20, {"payments", "carts", "supervisor", "poller"}
+CACHE_MIB, CACHE_PERCENT, CACHE_BURSTS = 500, 96, 10
 
 
 class DayEnds(Exception):
     """The day cannot go on. The ledger has a finding that says why."""
+
+
+def other_than(host: str) -> str:
+    return HOSTS[HOSTS.index(host) - 1]
 
 
 def plan(options: Namespace) -> list[tuple[str, str]]:
@@ -51,6 +65,7 @@ class Day:
         self.writer = os.open("ledger", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
         self.reader = open("ledger", errors="replace")
         self.unread = ""
+        self.lines: list[str] = []
         self.ledger = Ledger()
         self.nodes = Nodes(options, self.writer)
         # Messages and subscribers that have used up the patience once, and get no second wait.
@@ -59,6 +74,7 @@ class Day:
 
     def read(self) -> None:
         *lines, self.unread = (self.unread + self.reader.read()).split("\n")
+        self.lines += lines
         for line in lines:
             self.ledger.add(line)
 
@@ -97,11 +113,11 @@ class Day:
     def await_arrivals(self, only_calls: bool = False) -> None:
         """Waits for the messages that were sent until now. `only_calls`: for the small requests of the gateways."""
         self.read()
-        awaited = {message.id for message in self.ledger.owed() if not only_calls or (
-            message.verb == "ask" and message.process.startswith(GATEWAYS) and message.receiver not in BULKY)}
-        awaited -= self.given_up
-        if not self.wait(lambda: awaited.isdisjoint(message.id for message in self.ledger.owed())):
-            self.given_up |= awaited
+        awaited = [message for message in self.ledger.owed() if message.id not in self.given_up and (
+            not only_calls or message.verb in REQUESTS and message.process.startswith(GATEWAYS)
+            and message.receiver not in BULKY)]
+        if not self.wait(lambda: not any(map(self.ledger.is_owed, awaited))):
+            self.given_up |= {message.id for message in awaited}
 
     def await_news(self) -> None:
         self.read()
@@ -120,9 +136,17 @@ class Day:
         """Waits until each gateway has got a new answer from each singleton that it calls often."""
         self.read()
         now, successes = self.ledger.position, self.ledger.latest_success
-        routes = [(process, key) for process, key in successes
-                  if process.startswith(GATEWAYS) and key not in BULKY and not key.startswith("cart")]
+        routes = [(process, key) for process, key in successes if process.startswith(GATEWAYS)
+                  and key not in BULKY and not key.startswith(("cart", "board", "store"))]
         self.require("the singletons answer again", lambda: all(successes[route] > now for route in routes))
+
+    def carry_out(self, name: str, order: str, longer: float = 0) -> None:
+        """Gives an order, and waits until it is done."""
+        self.read()
+        done = "done", order.split()[0]
+        before = self.ledger.progress[done]
+        self.nodes.order(name, order)
+        self.require(f"{name} had done {order!r}", lambda: self.ledger.progress[done] > before, longer)
 
     def start(self, builds: dict[str, dict[str, str]]) -> None:
         pids = {name: self.nodes.start(name, build) for name, build in builds.items()}
@@ -134,9 +158,53 @@ class Day:
             last_words = " ".join(done.stderr.splitlines()[-2:])
             self.record("finding", "command_failed", f"paxtor {' '.join(words)}: {last_words}")
 
+    def host_of(self, key: str) -> str:
+        self.require(f"{key} ran", lambda: key in self.ledger.instances)
+        return self.ledger.instances[key][0].partition(".")[0]
+
     def place(self, key: str, host: str) -> None:
-        if f'"node":"{host}"' not in self.nodes.command("whereis", key, "--type", key, "--json").stdout:
+        if self.host_of(key) != host:
             self.operate("singleton", "move", key, host)
+            self.host_of(key)
+
+    def busiest_host(self) -> str:
+        return Counter(process.partition(".")[0] for process, _ in self.ledger.instances.values()).most_common(1)[0][0]
+
+    def prepare(self, event: str, host: str) -> None:
+        if event in ("cache", "flood"):
+            self.place("quiet", host)
+            # A connection with a large reply is a long queue too, which may refuse messages while memory is short.
+            for part, key in (("reports", "renderer.reports"), ("rosters", "roster")):
+                if part in self.parts and self.host_of(key) == host:
+                    self.place(key, other_than(host))
+        if event in ("reset", "crash") and "payments" in self.parts:
+            self.place(self.chance.choice(["account.0", "journal"]), host)
+        if event == "flood":
+            self.operate("whereis", FLOODED_KEY, "--type", FLOODED_KEY)
+            self.place(FLOODED_KEY, host)
+            if FLOODER not in self.nodes.running:
+                self.start({FLOODER: self.options.build})
+                self.nodes.order(FLOODER, "quiet 200")
+
+    def strike(self, event: str, cut: Callable[[], object]) -> None:
+        # Then the fault can only hit messages that stand behind its `begin`.
+        self.await_arrivals()
+        self.await_news()
+        # A rush makes it likely that the fault meets a message at each step of its way.
+        for _ in range(RUSH_CALLS):
+            for part in RUSH_PARTS.intersection(self.parts):
+                for gateway in GATEWAYS:
+                    self.nodes.order(gateway, *PARTS[part])
+            time.sleep(self.options.round_trip / 4000)
+        self.record("strike", event)
+        cut()
+        self.record("struck", event)
+        self.await_recovery()
+        if "rosters" in self.parts:
+            # The roster has dead handles until each gateway has called it again.
+            for gateway in GATEWAYS:
+                self.carry_out(gateway, "register")
+        self.await_arrivals()
 
     def freeze(self, names: list[str]) -> None:
         for name in names:
@@ -144,6 +212,7 @@ class Day:
         self.let_pass(PAUSE_SECONDS)
         for name in names:
             self.nodes.running[name].send_signal(signal.SIGCONT)
+        self.await_recovery()
 
     def on_drain(self, host: str) -> None:
         self.operate("drain", "--strict", host)
@@ -164,14 +233,14 @@ class Day:
         for prefix in ("", "durable_"):
             if f"{prefix}chat" in self.parts:
                 self.nodes.order("g1", f"retire_{prefix}chat")
-                starts += [("activated", f'"{prefix}{key}"') for key in ("user.0", "room.0")]
+                starts += [("activated", prefix + key) for key in ("user.0", "room.0")]
         self.require("the retired singletons ran again", lambda: all(
             self.ledger.progress[start] > before[start] for start in starts), self.options.move_timeout)
 
     def on_burst(self, host: str) -> None:
         if "dispatcher" in self.parts:
             self.place("dispatcher", host)
-            self.place("renderer", HOSTS[HOSTS.index(host) - 1])
+            self.place("renderer", other_than(host))
             for _ in range(BURST_RESULTS):
                 self.nodes.order("g2", "large_client")
         if "rosters" in self.parts:
@@ -181,20 +250,53 @@ class Day:
         self.await_recovery()
         self.await_arrivals()
 
+    def on_move(self, _host: str) -> None:
+        if "imports" in self.parts:
+            self.carry_out("g1", "compact")
+            self.place("store", other_than(self.host_of("store")))
+
+    def on_cache(self, host: str) -> None:
+        nodes = self.nodes
+        with nodes.room_for_cache(host, CACHE_MIB * MIB):
+            self.carry_out(host, f"cache {CACHE_MIB}")
+            room = nodes.memory_of(host, "RssAnon") * (100 - CACHE_PERCENT) // CACHE_PERCENT
+            nodes.limit_memory(host, nodes.memory_of(host, "VmData") + room)
+            for _ in range(CACHE_BURSTS):
+                self.carry_out("g1", "notes")
+            self.await_recovery()
+            self.carry_out(host, "cache 0")
+
+    def on_congestion(self, _host: str) -> None:
+        # g2 does not listen, so it has dialed these ports.
+        self.network.congest([PORTS[host] for host in HOSTS])
+        self.carry_out("g2", "upload", UPLOAD_SECONDS)
+        self.network.congest([])
+
     def on_pause(self, host: str) -> None:
         self.freeze([host])
 
     def on_reset(self, host: str) -> None:
-        self.network.reset(PORTS[host])
+        self.strike("reset", lambda: self.network.reset(PORTS[host]))
+
+    def on_crash(self, host: str) -> None:
+        def kill() -> None:
+            process = self.nodes.running.pop(host)
+            process.kill()
+            process.wait()
+
+        self.strike("crash", kill)
 
     def on_minority(self, _host: str) -> None:
         self.freeze(self.chance.sample(VOTERS, 2))
 
     def on_flood(self, host: str) -> None:
-        self.place("indexer", host)
-        floods = self.ledger.progress["flooded", "indexer"]
-        self.nodes.order("g1", "flood")
-        self.require("the flood had ended", lambda: self.ledger.progress["flooded", "indexer"] > floods, FLOOD_SECONDS)
+        self.nodes.order(host, "index_slowly")
+        self.nodes.order(FLOODER, "flood")
+        self.let_pass(FLOOD_SECONDS)
+        # A slow machine needs longer to fill the host.
+        self.wait(self.ledger.faults[-1].has_refused)
+        self.carry_out(FLOODER, "end_flood")
+        self.nodes.order(host, "index_quickly")
         self.await_arrivals()
 
     def on_start(self, _host: str) -> None:
@@ -213,19 +315,19 @@ class Day:
 
     def play_event(self, event: str, host: str) -> None:
         began = time.monotonic()
-        self.record("begin", event, host)
-        if event in FAULTS:
-            # A host that was just deployed has no singletons, and its fault would hit nothing.
-            if event != "minority":
-                self.place("quiet", host)
-            # Then the fault can only hit messages that stand behind its `begin`.
-            self.await_arrivals()
+        # A host that was just deployed has no singletons, and its event would hit nothing.
+        if event in ("pause", "reset", "crash", "cache", "flood"):
+            host = self.busiest_host()
+        self.prepare(event, host)
+        self.record("begin", event, self.nodes.process_name(host) if host in self.nodes.running else "")
         getattr(self, f"on_{event}")(host)
-        if event in FAULTS:
-            self.await_recovery()
         self.await_arrivals(only_calls=True)
         self.await_news()
+        if event in FAULTS:
+            self.wait(lambda: not self.ledger.uncounted_losses(self.ledger.faults[-1]))
         self.record("end", event)
+        if event == "crash":
+            self.start({host: self.options.build})
         self.played.append({"event": event, "host": host, "seconds": round(time.monotonic() - began, 1)})
 
     def play(self) -> None:
@@ -235,12 +337,13 @@ class Day:
         self.let_pass(self.options.calm)
         for number, (event, host) in enumerate(events, 1):
             self.play_event(event, host)
-            self.say(f"{number}/{len(events)} {event} ({host}) took {self.played[-1]['seconds']} s;"
+            played = self.played[-1]
+            self.say(f"{number}/{len(events)} {event} ({played['host']}) took {played['seconds']} s;"
                      f" {len(self.ledger.failed())} requests have failed so far")
             self.let_pass(self.chance.uniform(0.2, 1))
         self.record("over", "day")
         self.await_arrivals()
-        self.wait(lambda: self.ledger.owed() or not self.ledger.uncounted_losses())
+        self.await_news()
 
     def say(self, text: str) -> None:
         if not self.options.json:
@@ -252,15 +355,19 @@ class Day:
             self.play()
         except DayEnds:
             is_complete = False
-        for name in self.nodes.running:
+        for name, process in self.nodes.running.items():
+            process.kill()
             if lines := [line for line in self.nodes.log_of(name) if "bad_alloc" in line]:
-                self.record("finding", "out_of_memory", f"{name}: {lines[0]}")
+                self.ledger.find("out_of_memory", f"{name}: {lines[0]}")
+        planted = bystanders(self.lines)
+        for name in sorted(overlooked(self.lines, planted)):
+            self.ledger.find("planted_loss_overlooked", name)
         ledger = self.ledger
-        missing = [message.verb for message in ledger.missing()]
+        missing = [message.verb in REQUESTS for message in ledger.missing()]
         return {"complete": is_complete, "seconds": round(time.monotonic() - began), "events": self.played,
                 "messages": len(ledger.messages), "failed_requests": len(ledger.failed()),
-                "unanswered_requests": missing.count("ask"), "lost_messages": len(missing) - missing.count("ask"),
-                "counted_losses": ledger.counted_losses,
+                "unanswered_requests": missing.count(True), "lost_messages": missing.count(False),
+                "counted_losses": ledger.counted_losses, "planted_losses": len(planted),
                 "longest_wait_ms": {event: wait // 1000 for event, wait in ledger.longest_wait_us.items()},
                 "peak_memory_mib": self.nodes.peak_mib, "link_bytes": self.network.bytes(),
                 "findings": {kind: {"count": len(cases), "first": cases[:3]}

@@ -3,16 +3,44 @@
 import random
 import unittest
 
-from ledger import FAULTS, NOT_HANDLED, Ledger
+from faults import FAULTS, FIRST_ARTICLES
+from ledger import NOT_HANDLED, SETTLED_EVENTS, Ledger
+from planting import bystanders, overlooked
 
 CALL = "ask g>warm#1; handled g>warm#1; answered g>warm#1"
+# Each fault hits the process h1.
+HOSTS = "h1: activated near 1; h1: activated indexer 2; h2: activated far 3"
+CUTS = ("reset", "crash")
+ARTICLES = "; ".join(f"tell a>indexer#{number}; h1: handled a>indexer#{number}" for number in range(FIRST_ARTICLES))
+
+
+def lines_of(entries: list[str]) -> list[str]:
+    """An entry comes from the gateway g, unless it begins like "h1:"."""
+    return [f"{time} {entry.replace(':', '', 1) if ':' in entry else 'g ' + entry}"
+            for time, entry in enumerate(entries) if entry.strip()]
 
 
 def read(entries: list[str]) -> Ledger:
     ledger = Ledger()
-    for time, entry in enumerate(entries):
-        ledger.add(f"{time} g {entry}")
+    for line in lines_of(entries):
+        ledger.add(line)
     return ledger
+
+
+def during(event: str, entries: str, before_strike: str = "") -> str:
+    if event in CUTS:
+        entries = f"{before_strike}; strike {event}; struck {event}; {entries}"
+    if event == "flood":
+        entries = f"{ARTICLES}; ask a>indexer#50; failed a>indexer#50 overloaded; {entries}"
+    return f"begin {event} h1; {entries}; end {event}"
+
+
+def lost(name: str, sender: str = "g") -> str:
+    return f"{sender}: tell {name}; {sender}: losses 1"
+
+
+def failed(name: str, code: str = "outcome_unknown", via: str = "") -> str:
+    return f"ask {name} {via}; failed {name} {code} text"
 
 
 def random_day(chance: random.Random) -> list[str]:
@@ -33,7 +61,7 @@ def random_day(chance: random.Random) -> list[str]:
 
 class Judge(unittest.TestCase):
     def check(self, entries: str, *kinds: str) -> None:
-        self.assertEqual(set(read(f"{CALL}; {entries}".split(";")).findings()), set(kinds), entries)
+        self.assertEqual(set(read(f"{CALL}; {HOSTS}; {entries}".split(";")).findings()), set(kinds), entries)
 
     def test_a_random_day_is_whole_until_an_entry_is_dropped_repeated_or_overtaken(self) -> None:
         for seed in range(20):
@@ -48,37 +76,120 @@ class Judge(unittest.TestCase):
                 if verb == "handled" and not entry.endswith("#5"):
                     self.assertIn("out_of_order", read([*without, entry]).findings())
 
-    def test_only_a_fault_excuses_a_refusal_or_a_loss(self) -> None:
-        for event in (*FAULTS, "drain", "sigterm", "passivation", "burst"):
-            for entries, kind in (("ask a>b#1; failed a>b#1 overloaded", "failed"), ("tell a>b#1; losses 1", "lost"),
-                                  ("push a>b#1", "lost")):
-                self.check(f"begin {event}; {entries}; end {event}", *([] if event in FAULTS else [kind]))
-                self.check(f"begin {event}; end {event}; {entries}", kind)
-                self.check(f"{entries}; begin {event}; end {event}", kind)
+    def test_only_a_reset_or_a_crash_costs_messages_and_only_its_own(self) -> None:
+        for event in (*FAULTS, "drain", "sigterm", "passivation", "burst", "move", "cache"):
+            for entries, kind in ((failed("a>near#1"), "failed"), (lost("a>near#1"), "lost"),
+                                  (lost("a>far#1", "h1"), "lost"), ("h1: push a>reader#1", "lost")):
+                self.check(during(event, entries), *([] if event in CUTS else [kind]))
+                self.check(f"{during(event, '')}; {entries}", kind)
+                self.check(f"{entries}; {during(event, '')}", kind)
 
-    def test_a_fault_excuses_nothing_else(self) -> None:
-        for entries, kind in (("ask a>b#1", "unanswered"), ("tell a>b#1; tell a>b#2; losses 1", "uncounted_loss"),
-                              ("tell a>b#1; handled a>b#1; handled a>b#1", "handled_twice"),
-                              ("tell a>b#1; tell a>b#2; handled a>b#2; handled a>b#1", "out_of_order"),
-                              ("ask a>b#1; answered a>b#1", "answered_unhandled"), ("handled a>b#1", "never_sent"),
-                              ("push a>b#1; handled a>b#1 another size", "wrong_content"),
-                              ("ask a>b#1; handled a>b#1; answered a>b#1 other handles", "wrong_content"),
+    def test_no_fault_costs_a_message_that_does_not_need_its_host(self) -> None:
+        for event in FAULTS:
+            self.check(during(event, failed("a>far#1")), "failed")
+            self.check(during(event, failed("a>far#1", "overloaded")), "failed")
+            self.check(during(event, lost("a>far#1")), "lost")
+            self.check(during(event, "h2: push a>reader#1 far"), "lost")
+
+    def test_a_message_needs_each_host_on_its_way(self) -> None:
+        for cut in CUTS:
+            self.check(during(cut, failed("a>far#1", via="near")))
+            self.check(during(cut, "h2: push a>client#1 near"))
+            self.check(during(cut, f"h2: stopped far 3 idle; {lost('a>far#1')}"))
+            self.check(during(cut, failed("a>new#1")))
+            self.check(during(cut, "ask a>new#1; h2: handled a>new#1; failed a>new#1 outcome_unknown"), "failed")
+
+    def test_a_reset_spares_what_stays_within_its_host(self) -> None:
+        self.check(during("reset", lost("a>near#1", "h1")), "lost")
+        self.check(during("crash", "", "h1: tell a>near#1"))
+
+    def test_a_cut_costs_nothing_before_it_strikes(self) -> None:
+        for cut in CUTS:
+            self.check(during(cut, "", lost("a>near#1")))
+            self.check(during(cut, "", f"{lost('a>near#1')}; tell a>near#2; h1: handled a>near#2"), "lost")
+            self.check(during(cut, "", failed("a>near#1")), "failed")
+            self.check(f"begin {cut} h1; {lost('a>near#1')}", "lost")
+
+    def test_a_cut_costs_nothing_once_a_new_message_has_got_through(self) -> None:
+        arrives = "handled a>near#2"
+        for cut in CUTS:
+            self.check(during(cut, f"{lost('a>near#1')}; tell a>near#2; {arrives}"))
+            self.check(during(cut, f"{arrives}; {lost('a>near#3')}", "tell a>near#2"))
+            self.check(during(cut, f"tell a>near#2; {lost('a>near#3')}; {arrives}"), "lost")
+            self.check(during(cut, f"tell a>near#2; {arrives}; {failed('b>near#1')}"), "failed")
+            self.check(during(cut, f"tell a>near#2; {arrives}; {lost('b>near#1', 'h2')}"))
+
+    def test_a_cut_excuses_nothing_else(self) -> None:
+        one, two = "a>near#1", "a>near#2"
+        for entries, kind in ((f"ask {one}", "unanswered"), (failed(one, "overloaded"), "failed"),
+                              (failed(one, "no_host"), "failed"), (f"mail {one}", "lost"),
+                              (f"once {one}; failed {one} outcome_unknown", "failed"), (f"once {one}", "unanswered"),
+                              (f"tell {one}; handled {one}; handled {one}", "handled_twice"),
+                              (f"tell {one}; tell {two}; handled {two}; handled {one}", "out_of_order"),
+                              (f"ask {one}; answered {one}", "answered_unhandled"), (f"handled {one}", "never_sent"),
+                              (f"push {one}; handled {one} another size", "wrong_content"),
+                              (f"ask {one}; handled {one}; answered {one} other handles", "wrong_content"),
                               ("finding deaf reader", "deaf")):
-            self.check(f"begin reset; {entries}", kind)
+            for cut in CUTS:
+                self.check(during(cut, entries), kind)
+
+    def test_only_a_dead_caller_or_a_delegation_with_caf_1_gets_no_answer(self) -> None:
+        self.check(during("crash", "", "h1: ask a>far#1"))
+        self.check(during("reset", "", "h1: ask a>far#1"), "unanswered")
+        delegated = during("reset", "", "ask a>far#1 near; h1: handled a>far#1")
+        self.check(f"joined 7 1; {delegated}")
+        self.check(f"joined 7 0; {delegated}", "unanswered")
+        self.check("joined 7 1;" + during("reset", "", "ask a>near#1; h1: handled a>near#1"), "unanswered")
 
     def test_an_error_must_be_true_even_if_the_handler_runs_later(self) -> None:
         for code in (*NOT_HANDLED, "outcome_unknown"):
-            kinds = ["false_error"] if code != "outcome_unknown" else []
-            self.check(f"begin reset; ask a>b#1; handled a>b#1; failed a>b#1 {code} text", *kinds)
-            self.check(f"begin reset; ask a>b#1; failed a>b#1 {code} text; handled a>b#1", *kinds)
-            self.check(f"begin reset; ask a>b#1; failed a>b#1 {code} text")
+            kinds = ["failed", "false_error"] if code != "outcome_unknown" else ["failed"]
+            self.check(f"ask a>b#1; handled a>b#1; failed a>b#1 {code} text", *kinds)
+            self.check(f"{failed('a>b#1', code)}; handled a>b#1", *kinds)
+        self.check(during("reset", f"{failed('a>near#1', 'not_delivered')}; h1: handled a>near#1"), "false_error")
 
-    def test_the_count_of_losses_is_an_upper_bound(self) -> None:
-        self.check("begin reset; tell a>b#1; tell a>b#2; tell a>b#3; handled a>b#3; losses 1; losses 2")
+    def test_the_sender_must_count_its_losses_in_the_same_fault(self) -> None:
+        two = "tell a>near#1; tell a>near#2"
+        for cut in CUTS:
+            self.check(during(cut, f"{two}; losses 1; losses 2"))
+            self.check(during(cut, f"{two}; losses 1; h2: losses 9"), "uncounted_loss")
+            self.check(f"{during(cut, two)}; {during('flood', 'losses 9')}", "uncounted_loss")
+        self.check(during("reset", "", two), "uncounted_loss")
+        self.check(during("crash", "", two))
 
-    def test_a_flood_must_spare_the_quiet_key(self) -> None:
-        self.check("begin flood; ask a>quiet#1; failed a>quiet#1 overloaded", "failed")
-        self.check("begin reset; ask a>quiet#1; failed a>quiet#1 outcome_unknown")
+    def test_a_flood_must_be_refused_but_only_at_a_long_queue(self) -> None:
+        self.check(during("flood", "tell a>indexer#51; h1: losses 1"))
+        self.check(during("flood", "tell a>indexer#51; h2: losses 1"), "uncounted_loss")
+        self.check(during("flood", failed("a>indexer#51")), "failed")
+        self.check(during("flood", "ask a>indexer#51"), "unanswered")
+        self.check(during("flood", failed("a>near#1", "overloaded")), "failed")
+        self.check(f"begin flood h1; {failed('a>indexer#1', 'overloaded')}", "failed")
+        self.check(f"begin flood h1; {ARTICLES}; end flood", "nothing_refused")
+
+    def test_losses_are_planted_where_no_fault_can_cause_them(self) -> None:
+        for event in FAULTS:
+            entries = during(event, "tell a>near#1; h1: handled a>near#1; tell a>far#1; h2: handled a>far#1")
+            lines, both = lines_of(f"{HOSTS}; {entries}".split(";")), {"a>near#1", "a>far#1"}
+            hit = {"a>near#1"} if event in CUTS else set()
+            self.assertEqual(bystanders(lines), both - hit)
+            self.assertEqual(overlooked(lines, both), hit)
+
+    def test_a_subscription_has_a_gap_only_where_its_connection_was_cut(self) -> None:
+        def event(number: int, host: str = "h1") -> str:
+            return f"{host}: published t>news#{number}; heard t>news#{number} r"
+
+        self.check(f"h1: published t>news#1; {event(2)}; {event(3)}")
+        self.check(f"{event(1)}; heard t>news#1 r", "handled_twice")
+        self.check(f"{event(1)}; h1: published t>news#2; subscribed r; {event(3)}")
+        for fault, host, kinds in (("reset", "h1", []), ("reset", "h2", ["lost"]), ("pause", "h1", ["lost"])):
+            self.check(f"{event(1, host)}; {during(fault, f'{host}: published t>news#2')}; {event(3, host)}", *kinds)
+
+    def test_neither_end_of_a_subscription_is_idle(self) -> None:
+        events = [f"h1: published h1.1>near#{n}; heard h1.1>near#{n} r" for n in range(SETTLED_EVENTS)]
+        for before in ("subscribed near", ";".join(events)):
+            self.check(f"{before}; h1: stopped near 1 idle", "subscription_passivated")
+            self.check(f"{before}; h1: stopped near 1 drain")
+        self.check(f"{events[0]}; h1: stopped near 1 idle")
 
     def test_a_subscriber_may_miss_only_the_news_after_it_has_left(self) -> None:
         news = "subscribed r; push t>r#1; push t>r#2"
@@ -86,11 +197,32 @@ class Judge(unittest.TestCase):
         self.check(f"{news}; handled t>r#1", "lost")
         self.check(f"{news}; handled t>r#2; left r", "lost")
 
-    def test_state_goes_on_from_instance_to_instance(self) -> None:
-        for outcome, right in (("answered a>b#1", {2}), ("failed a>b#1 outcome_unknown", {1, 2})):
+    def test_only_a_crash_undoes_a_change_and_only_one_without_an_answer(self) -> None:
+        for cut, outcome, right in (("crash", "answered a>near#1", {2}),
+                                    ("crash", "failed a>near#1 outcome_unknown", {1, 2}),
+                                    ("reset", "failed a>near#1 outcome_unknown", {2})):
             for count in (1, 2, 3):
-                self.check(f'begin reset; ask a>b#1; handled a>b#1; counted "b" 1; {outcome}; tell a>b#2;'
-                           f'handled a>b#2; counted "b" {count}', *([] if count in right else ["wrong_state"]))
+                self.check(during(cut, f"{outcome}; tell a>near#2; h2: applied a>near#2 {count}",
+                                  "ask a>near#1; h1: applied a>near#1 1"), *([] if count in right else ["wrong_state"]))
+
+    def test_a_durable_message_takes_effect_once_and_in_order(self) -> None:
+        before = "mail a>near#1; mail a>near#2; h1: applied a>near#1 1; h1: applied a>near#2 2"
+        for after, *kinds in (("",), ("applied a>near#1 1; applied a>near#2 2",), ("applied a>near#2 1", "lost"),
+                              ("applied a>near#2 3", "handled_twice"),
+                              ("applied a>near#2 1; applied a>near#1 2", "out_of_order")):
+            self.check(during("crash", after, before), *kinds)
+
+    def test_a_request_with_a_key_takes_effect_once_in_any_order(self) -> None:
+        before = "once a>near#1; once a>near#2; h1: applied a>near#1 1"
+        for after, *kinds in (("applied a>near#2 2",), ("applied a>near#2 1; applied a>near#1 2",),
+                              ("applied a>near#2 1", "answered_unhandled"),
+                              ("applied a>near#2 2; applied a>near#1 3", "handled_twice")):
+            self.check(during("crash", f"{after}; answered a>near#1; answered a>near#2", before), *kinds)
+
+    def test_only_a_crash_of_its_host_costs_an_instance_its_last_save(self) -> None:
+        self.check("h1: loaded c;" + during("crash", "loaded c"))
+        self.check("h2: loaded c;" + during("crash", "loaded c"), "last_save_missing")
+        self.check("h1: loaded c;" + during("reset", "loaded c"), "last_save_missing")
         self.check("loaded c; saved c; loaded c")
         self.check("loaded c; loaded c; saved c", "last_save_missing")
 

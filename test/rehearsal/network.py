@@ -19,6 +19,7 @@ from multiprocessing.connection import Connection
 NEAR, FAR = "10.9.0.1", "10.9.0.2"
 # Of each connection, in each direction. So a short message can overtake the backlog of another link.
 BYTES_PER_SECOND = 100_000_000 / 8
+CONGESTED_BYTES_PER_SECOND = 200_000
 # Large packets cost less processor time.
 MTU = 16_000
 # With a namespace for the processes too, all end with the first one.
@@ -63,6 +64,7 @@ class Line:
         self.busy_until: dict[tuple[int, int], float] = {}
         self.latest: dict[tuple[int, int], bytes] = {}
         self.cut: set[tuple[int, int]] = set()
+        self.congested: list[int] = []
 
     def take(self, packet: bytes) -> None:
         if packet[0] != IPV4 or packet[9] != TCP:
@@ -76,7 +78,8 @@ class Line:
             return
         self.bytes += len(packet)
         self.latest[flow] = packet
-        sent = max(time.monotonic(), self.busy_until.get(flow, 0)) + len(packet) / BYTES_PER_SECOND
+        rate = CONGESTED_BYTES_PER_SECOND if flow[1] in self.congested else BYTES_PER_SECOND
+        sent = max(time.monotonic(), self.busy_until.get(flow, 0)) + len(packet) / rate
         self.busy_until[flow] = sent
         swapped = packet[:12] + packet[16:20] + packet[12:16] + packet[20:]
         heapq.heappush(self.queue, (sent + self.delay, next(self.order), flow, swapped))
@@ -88,7 +91,7 @@ class Line:
                 os.write(self.device, reset_for(packet))
 
     def run(self, orders: Connection) -> None:
-        """An order is a port to reset, or None. Its answer is the number of bytes so far."""
+        """The answer to each order is the number of bytes so far."""
         while True:
             while self.queue and self.queue[0][0] <= time.monotonic():
                 _, _, flow, packet = heapq.heappop(self.queue)
@@ -99,8 +102,11 @@ class Line:
             if self.device in ready:
                 self.take(os.read(self.device, MTU))
             if orders in ready:
-                if port := orders.recv():
-                    self.reset(port)
+                match orders.recv():
+                    case "reset", port:
+                        self.reset(port)
+                    case "congest", ports:
+                        self.congested = ports
                 orders.send(self.bytes)
 
 
@@ -117,7 +123,12 @@ class Network:
 
     def reset(self, port: int) -> None:
         """Ends all connections to this port, and loses what is under way on them."""
-        self._orders.send(port)
+        self._orders.send(("reset", port))
+        self._orders.recv()
+
+    def congest(self, ports: list[int]) -> None:
+        """Slows down what is sent to these ports, and to no others."""
+        self._orders.send(("congest", ports))
         self._orders.recv()
 
     def bytes(self) -> int:

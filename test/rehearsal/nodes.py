@@ -2,8 +2,11 @@
 
 import os
 import re
+import resource
 import subprocess
 from argparse import Namespace
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from network import FAR, NEAR
@@ -14,6 +17,7 @@ PORTS = {name: port for port, name in enumerate((*VOTERS, *HOSTS, "g1"), 4801)}
 # In a mixed cluster, these begin with the old build.
 OLD_NODES = (*VOTERS, "h1", "h2", "g1")
 MIB = 1 << 20
+RESET_PEAK = "5"
 
 
 class Nodes:
@@ -39,15 +43,19 @@ class Nodes:
         is_voter = name in VOTERS
         command = [build["paxtor"], "node", "--data-dir", name, "--first-start"] if is_voter else [build["service"]]
         # The limit counts each thread's whole stack.
-        limits = ["prlimit", f"--data={self.options.memory * MIB}", f"--stack={MIB}", "--core=0"]
+        limits = ["prlimit", f"--data={self.options.memory * MIB}:", f"--stack={MIB}", "--core=0"]
         with open(f"{name}.log", "ab") as log:
             self.running[name] = subprocess.Popen([*limits, *command], env=env, bufsize=0, stdin=subprocess.PIPE,
                                                   stdout=log if is_voter else self.ledger_descriptor, stderr=log)
         return self.running[name].pid
 
-    def order(self, gateway: str, text: str) -> None:
+    def process_name(self, name: str) -> str:
+        """As in the ledger."""
+        return f"{name}.{self.running[name].pid}"
+
+    def order(self, name: str, text: str) -> None:
         try:
-            self.running[gateway].stdin.write(f"{text}\n".encode())
+            self.running[name].stdin.write(f"{text}\n".encode())
         except BrokenPipeError:
             pass  # The next look at the processes reports its end.
 
@@ -57,11 +65,30 @@ class Nodes:
         return subprocess.run([self.options.build["paxtor"], *words, "--timeout", timeout], env=self.env,
                               stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace")
 
+    def memory_of(self, name: str, field: str) -> int:
+        """A field of the kernel's status, in bytes. It is 0 for a process that is ending."""
+        size = re.search(rf"{field}:\s*(\d+)", Path(f"/proc/{self.running[name].pid}/status").read_text())
+        return int(size[1]) * 1024 if size else 0
+
+    def limit_memory(self, name: str, size: int) -> None:
+        _, most = resource.getrlimit(resource.RLIMIT_DATA)
+        resource.prlimit(self.running[name].pid, resource.RLIMIT_DATA, (size, most))
+
+    @contextmanager
+    def room_for_cache(self, name: str, size: int) -> Iterator[None]:
+        """Meanwhile the process has a higher limit, and its memory does not count for the peak."""
+        self.measure_memory()
+        peak = self.peak_mib[name]
+        self.limit_memory(name, self.options.memory * MIB + size)
+        yield
+        self.limit_memory(name, self.options.memory * MIB)
+        Path(f"/proc/{self.running[name].pid}/clear_refs").write_text(RESET_PEAK)
+        self.peak_mib[name] = peak
+
     def measure_memory(self) -> None:
         for name, process in self.running.items():
             if process.poll() is None:
-                if peak := re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{process.pid}/status").read_text()):
-                    self.peak_mib[name] = max(self.peak_mib.get(name, 0), int(peak[1]) // 1024)
+                self.peak_mib[name] = max(self.peak_mib.get(name, 0), self.memory_of(name, "VmHWM") // MIB)
 
     def log_of(self, name: str) -> list[str]:
         return Path(f"{name}.log").read_text(errors="replace").splitlines()

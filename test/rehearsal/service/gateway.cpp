@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <memory>
 #include <random>
+#include <set>
 #include <sstream>
 
 #include "test/rehearsal/service/ledger.hpp"
@@ -15,11 +16,15 @@ namespace {
 
 constexpr int chat_pairs = 2;
 constexpr int cart_count = 4;
+constexpr int account_count = 2;
 constexpr std::size_t members_per_gateway = 500;
 constexpr std::int32_t small_bytes = 1'000;
 constexpr std::int32_t large_bytes = 2'000'000;
 constexpr std::chrono::milliseconds resubscribe_pause{200};
-constexpr std::int64_t flood_us = 15'000'000;
+/// A congested connection takes 9 s for it. A hand-over counts a node as silent after 5 s.
+constexpr std::size_t upload_bytes = 1'800'000;
+constexpr std::int64_t max_lag_us = 5'000'000;
+constexpr int notes_per_burst = 20;
 /// The flood is this many times what the indexer can handle.
 constexpr int flood_factor = 10;
 constexpr std::size_t article_length = 250'000;
@@ -60,7 +65,7 @@ caf::behavior news_reader(caf::event_based_actor* self, const std::string& name,
         return;
       record("left", name);
       out->ask(
-        "topic", [self](bool) { self->quit(); }, name);
+        "topic", [self] { self->quit(); }, name);
     },
   };
 }
@@ -79,7 +84,7 @@ caf::behavior client(caf::event_based_actor* self, std::int32_t bytes) {
 caf::behavior visitor(caf::event_based_actor* self) {
   const auto out = std::make_shared<outbox>(self);
   out->ask(
-    "dispatcher", [self, out](bool) { self->quit(); }, small_bytes);
+    "dispatcher", [self, out] { self->quit(); }, small_bytes);
   return {[](caf::tick_atom) {}};
 }
 
@@ -95,36 +100,78 @@ public:
     set_down_handler([this](const caf::down_msg& down) { subscribers_.erase(down.source.id()); });
     return {
       [this](const std::string& order) { obey(order); },
-      [this](caf::tick_atom, std::int64_t due_us, std::int64_t end_us) { flood(due_us, end_us); },
+      [this](caf::tick_atom, std::int64_t due_us) { flood(due_us); },
     };
   }
 
 private:
-  /// An order is "seed N", "ACTION", or "ACTION MS", which repeats about every MS milliseconds.
+  /// An order is "seed N", "cache MIB", "ACTION", or "ACTION MS". The last repeats about every MS
+  /// milliseconds.
   void obey(const std::string& order) {
     std::string action;
     int number = 0;
     std::istringstream{order} >> action >> number;
     if (action == "seed")
       return random_.seed(static_cast<unsigned>(number));
-    actions_.at(action)();
+    if (action == "cache") {
+      cache_ = std::make_unique<std::string>(static_cast<std::size_t>(number) << 20U, 'c');
+      return record("done", action);
+    }
+    if (number == 0 || !is_behind())
+      actions_.at(action)();
     if (number > 0)
       delayed_send(this, std::chrono::milliseconds{number / 2 + below(number)}, order);
+  }
+
+  /// Repeated actions rest meanwhile, so that the backlog on a starved machine has an end.
+  [[nodiscard]] bool is_behind() const {
+    return !open_since_us_.empty() && now_us() - *open_since_us_.begin() > max_lag_us;
+  }
+
+  /// A request that counts for `is_behind`.
+  void ask(const std::string& key, const auto&... content) {
+    out_.ask(
+      key, [this, open = open_since_us_.insert(now_us())] { open_since_us_.erase(open); },
+      content...);
+  }
+
+  void ask_for_report() {
+    if (!std::exchange(awaits_report_, true))
+      out_.ask(
+        "renderer.reports", [this] { awaits_report_ = false; }, large_bytes);
   }
 
   int below(int limit) { return std::uniform_int_distribution{0, limit - 1}(random_); }
 
   void call(const std::string& key) {
     out_.tell(key);
-    out_.ask(key, {});
+    ask(key);
+  }
+
+  static std::function<void()> report(const std::string& order) {
+    return [order] { record("done", order); };
+  }
+
+  void send_notes(const std::string& key, const std::string& order) {
+    for (int sent = 0; sent < notes_per_burst; ++sent)
+      out_.tell(key);
+    out_.ask(key, report(order));
+  }
+
+  /// The cart becomes idle while its messages are still on their way.
+  void upload() {
+    out_.ask("cart.large", [this] {
+      out_.tell("cart.large", std::string(upload_bytes, 'u'));
+      send_notes("cart.large", "upload");
+    });
   }
 
   /// Lets a user call a room while that room calls the user.
   void converse(const std::string& prefix) {
     const auto user = prefix + "user." + std::to_string(below(chat_pairs));
     const auto room = prefix + "room." + std::to_string(below(chat_pairs));
-    out_.ask(user, {}, room);
-    out_.ask(room, {}, user);
+    ask(user, room);
+    ask(room, user);
   }
 
   void retire(const std::string& prefix) {
@@ -143,35 +190,39 @@ private:
   }
 
   /// Registers its members, and greets one of the list that comes back.
-  void call_roster() {
+  void call_roster(const std::function<void()>& after) {
     while (members_.size() < members_per_gateway)
       members_.push_back(spawn(member));
     const auto id = out_.next_id("ask", "roster");
     request(out_.named("roster"), caf::infinite, caf::get_atom_v, id, node_, members_)
       .then(
-        [this, id](const std::vector<caf::actor>& list) {
+        [this, id, after](const std::vector<caf::actor>& list) {
           const bool is_right = list.size() >= members_.size()
                                 && std::equal(members_.begin(), members_.end(), list.begin());
+          const auto greeting = out_.next_id("push", new_name("member"), "roster");
           record("answered", id, is_right ? "" : "other handles");
-          const auto greeting = out_.next_id("push", new_name("member"));
           if (is_right && list.back())
             send(list.back(), caf::put_atom_v, greeting);
+          after();
         },
-        [id](const caf::error& error) { record_failure(id, error); });
+        [id, after](const caf::error& error) {
+          record_failure(id, error);
+          after();
+        });
   }
 
   /// Sends one round of articles. Late rounds catch up, as long as the flood lasts.
-  void flood(std::int64_t due_us, std::int64_t end_us) {
-    if (now_us() >= end_us)
-      return record("flooded", "indexer");
-    const article text{{article_length, {}}, end_us};
-    for (int sent = 0; sent < flood_factor; sent += 2) {
+  void flood(std::int64_t due_us) {
+    if (std::exchange(ends_flood_, false))
+      return record("done", "end_flood");
+    const article text{{article_length, {}}};
+    for (int sent = 0; sent < flood_factor && !is_behind(); sent += 2) {
       out_.tell("indexer", text);
       out_.ask("indexer", {}, text);
     }
     due_us += std::chrono::microseconds{indexing_time}.count();
     delayed_send(this, std::chrono::microseconds{std::max<std::int64_t>(due_us - now_us(), 1)},
-                 caf::tick_atom_v, due_us, end_us);
+                 caf::tick_atom_v, due_us);
   }
 
   const std::map<std::string, std::function<void()>> actions_{
@@ -182,20 +233,35 @@ private:
     {"cart", [this] { call("cart." + std::to_string(below(cart_count))); }},
     {"supervisor", [this] { call("supervisor"); }},
     {"poller", [this] { call("poller"); }},
-    {"quiet", [this] { out_.ask("quiet", {}); }},
+    {"quiet", [this] { ask("quiet"); }},
     {"subscriber", [this] { add_subscriber(false); }},
     {"guest", [this] { add_subscriber(true); }},
-    {"roster", [this] { call_roster(); }},
+    {"roster", [this] { call_roster([] {}); }},
+    {"register", [this] { call_roster(report("register")); }},
     {"visitor", [this] { spawn(visitor); }},
     {"client", [this] { spawn(client, small_bytes); }},
     {"large_client", [this] { spawn(client, large_bytes); }},
-    {"report", [this] { out_.ask("renderer.reports", {}, large_bytes); }},
-    {"flood", [this] { flood(now_us(), now_us() + flood_us); }},
+    {"report", [this] { ask_for_report(); }},
+    {"watcher", [this] { spawn(watcher, new_name("watcher")); }},
+    {"board", [this] { out_.ask("board", {}); }},
+    {"payment", [this] { out_.ask_once("account." + std::to_string(below(account_count))); }},
+    {"import", [this] { ask("importer"); }},
+    {"compact", [this] { out_.ask("store", report("compact"), caf::flush_atom_v); }},
+    {"notes", [this] { send_notes("quiet", "notes"); }},
+    {"upload", [this] { upload(); }},
+    {"flood", [this] { flood(now_us()); }},
+    {"end_flood", [this] { ends_flood_ = true; }},
+    {"index_slowly", [] { indexes_slowly = true; }},
+    {"index_quickly", [] { indexes_slowly = false; }},
   };
   const std::string node_ = paxtor::cluster::of(system()).node_name();
   outbox out_{this};
   std::mt19937 random_;
   int names_ = 0;
+  std::multiset<std::int64_t> open_since_us_;
+  bool awaits_report_ = false;
+  bool ends_flood_ = false;
+  std::unique_ptr<std::string> cache_;
   std::vector<caf::actor> members_;
   std::map<caf::actor_id, caf::actor> subscribers_;
 };

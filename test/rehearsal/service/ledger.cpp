@@ -37,11 +37,19 @@ void record_failure(const std::string& id, const caf::error& error) {
   record("failed", id, to_string(paxtor::code_of(error)) + ' ' + paxtor::describe(error));
 }
 
-std::string outbox::next_id(const std::string& verb, const std::string& receiver) {
+std::string outbox::next_id(const std::string& verb, const std::string& receiver,
+                            const std::string& via) {
   auto id = process_name() + '.' + std::to_string(self_->id()) + '>' + receiver + '#'
             + std::to_string(++numbers_[receiver]);
-  record(verb, id);
+  record(verb, id, via);
   return id;
+}
+
+void outbox::ask_once(const std::string& key) {
+  const auto id = next_id("once", key);
+  const auto cluster = paxtor::cluster::of(self_->system());
+  expect(cluster.request_once(self_, named(key), std::chrono::minutes{10}, caf::get_atom_v, id), id,
+         {});
 }
 
 const caf::actor& outbox::named(const std::string& key) {
@@ -51,6 +59,8 @@ const caf::actor& outbox::named(const std::string& key) {
     paxtor::name_options options;
     if (type == "cart")
       options.idle_timeout = std::chrono::seconds{1};
+    if (type == "bulletin" || type == "board")
+      options.idle_timeout = std::chrono::seconds{3};
     handle = paxtor::cluster::of(self_->system()).name(key, type, {}, options);
   }
   return handle;

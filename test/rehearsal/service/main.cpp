@@ -15,6 +15,12 @@ namespace rehearsal {
 
 namespace {
 
+#ifdef CAF_VERSION_MAJOR
+constexpr auto caf_major = "1";
+#else
+constexpr auto caf_major = "0";
+#endif
+
 struct service_config : caf::actor_system_config {
   service_config() {
     // The manual advises this policy for handlers as slow as the indexer's.
@@ -48,7 +54,7 @@ void serve(caf::actor_system& system, const service_config& config) {
   }
   const std::jthread reporter{report_losses, *cluster};
   const auto callers = spawn_gateway(system);
-  record("joined", std::to_string(getpid()));
+  record("joined", std::to_string(getpid()), caf_major);
   for (std::string order; std::getline(std::cin, order);)
     caf::anon_send(callers, order);
   // The driver is gone.

@@ -3,6 +3,7 @@
 /// \file
 /// The two halves of the service: hosts run its singletons, and gateways call them.
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <string>
@@ -33,12 +34,15 @@ inline void from_json(const nlohmann::json& json, packed_text& text) {
 /// A message of the flood.
 struct article {
   packed_text body;
-  /// After this time the indexer skips its work, so that the day can go on.
-  std::int64_t useful_until_us = 0;
 };
 
 /// The time that the indexer takes for an article.
 inline constexpr std::chrono::milliseconds indexing_time{20};
+/// After the flood, the indexer skips its work, so that the day can go on.
+inline std::atomic<bool> indexes_slowly = false;
+
+/// Subscribes `self` to the bulletin, and returns its handlers. Before 0.7.0 it hears nothing.
+caf::behavior watcher(caf::event_based_actor* self, const std::string& name);
 
 void add_singleton_types(caf::actor_system_config& config);
 
@@ -47,4 +51,4 @@ void add_singleton_types(caf::actor_system_config& config);
 
 } // namespace rehearsal
 
-PAXTOR_MESSAGE(rehearsal::article, body, useful_until_us)
+PAXTOR_MESSAGE(rehearsal::article, body)

@@ -7,6 +7,9 @@
 #include <thread>
 
 #include <paxtor/durable.hpp>
+#if HAS_RELEASE_0_7
+#include <paxtor/subscription.hpp>
+#endif
 
 #include "test/rehearsal/service/ledger.hpp"
 #include "test/rehearsal/service/service.hpp"
@@ -18,6 +21,7 @@ namespace {
 constexpr std::chrono::milliseconds query_time{50};
 constexpr std::chrono::seconds long_poll_time{2};
 constexpr std::chrono::milliseconds news_interval{250};
+constexpr std::chrono::seconds compaction_time{3};
 constexpr int worker_count = 3;
 
 /// Stands for a database or a queue outside the cluster. It answers one request, late.
@@ -43,7 +47,25 @@ void call_outside(caf::event_based_actor* self, std::chrono::milliseconds delay,
 }
 
 std::string own_key(caf::event_based_actor* self) {
-  return paxtor::singleton_context::of(self).key();
+  return nlohmann::json::parse(paxtor::singleton_context::of(self).key()).get<std::string>();
+}
+
+/// Records the start and the end of each instance, so that the judge knows which keys a fault hits.
+template <auto Function, class Self = caf::event_based_actor>
+caf::behavior tracked(Self* self) {
+  const auto actor = std::to_string(self->id());
+  record("activated", own_key(self), actor);
+  self->attach_functor([actor, key = own_key(self), context = paxtor::singleton_context::of(self)] {
+    record("stopped", key, actor + ' ' + to_string(context.reason()));
+  });
+  return Function(self);
+}
+
+/// Its state counts the messages that have taken effect.
+using durable_counter = paxtor::durable<std::int64_t>;
+
+void count_message(durable_counter* self, const std::string& id) {
+  record("applied", id, std::to_string(++self->edit()));
 }
 
 /// Takes plain requests and one-way messages.
@@ -54,22 +76,21 @@ caf::behavior clerk() {
       return id;
     },
     [](caf::put_atom, const std::string& id) { record("handled", id); },
+    [](caf::put_atom, const std::string& id, const std::string&) { record("handled", id); },
   };
 }
 
 /// A room or a user. A request that names a peer is answered after a query and a call of that peer.
-caf::behavior chat(caf::event_based_actor* self, const std::function<void()>& on_post) {
+/// If that call fails, the ledger has its error, and the request is answered all the same.
+caf::behavior chat(caf::event_based_actor* self,
+                   const std::function<void(const std::string&)>& on_post) {
   const auto out = std::make_shared<outbox>(self);
   return {
     [=](caf::get_atom, const std::string& id, const std::string& peer) {
       record("handled", id);
-      const std::function<void(bool)> answer =
-        [id, reply = self->make_response_promise()](bool has_posted) mutable {
-          if (has_posted)
-            reply.deliver(id);
-          else
-            reply.deliver(paxtor::make_app_error("peer_failed"));
-        };
+      const std::function<void()> answer = [id, reply = self->make_response_promise()]() mutable {
+        reply.deliver(id);
+      };
       call_outside(self, query_time, [=] {
         out->tell(peer);
         out->ask(peer, answer);
@@ -77,8 +98,7 @@ caf::behavior chat(caf::event_based_actor* self, const std::function<void()>& on
       return caf::delegated<std::string>{};
     },
     [=](caf::get_atom, const std::string& id) {
-      record("handled", id);
-      on_post();
+      on_post(id);
       return id;
     },
     [](caf::put_atom, const std::string& id) { record("handled", id); },
@@ -90,13 +110,57 @@ caf::behavior chat(caf::event_based_actor* self, const std::function<void()>& on
 }
 
 caf::behavior plain_chat(caf::event_based_actor* self) {
-  record("activated", own_key(self));
-  return chat(self, [] {});
+  return chat(self, [](const std::string& id) { record("handled", id); });
 }
 
-caf::behavior durable_chat(paxtor::durable<std::int64_t>* self) {
-  record("activated", own_key(self));
-  return chat(self, [self] { record("counted", own_key(self), std::to_string(++self->edit())); });
+caf::behavior durable_chat(durable_counter* self) {
+  return chat(self, [self](const std::string& id) { count_message(self, id); });
+}
+
+/// Takes payments, and reports each to the journal. The reports' numbers outlast an instance.
+caf::behavior account(durable_counter* self) {
+  return {[self, journal = outbox{self}.named("journal")](caf::get_atom, const std::string& id) {
+    count_message(self, id);
+    const auto entry = own_key(self) + ">journal#" + std::to_string(self->state());
+    record("mail", entry);
+    self->send_durably(journal, caf::put_atom_v, entry);
+    return id;
+  }};
+}
+
+caf::behavior journal(durable_counter* self) {
+  return {[self](caf::put_atom, const std::string& id) { count_message(self, id); }};
+}
+
+caf::behavior row_writer(caf::event_based_actor* self, const caf::actor& target) {
+  return {[=](const std::string& id) {
+    self->send(target, caf::put_atom_v, id);
+    return true;
+  }};
+}
+
+/// Lets an ordinary actor send a row, and then commits it through the same handle. A handle is one
+/// queue, so the messages of both are numbered together.
+caf::behavior importer(caf::event_based_actor* self) {
+  const auto out = std::make_shared<outbox>(self);
+  const auto writer = self->spawn(row_writer, out->named("store"));
+  return {[=](caf::get_atom, const std::string& id) {
+    record("handled", id);
+    self->request(writer, caf::infinite, out->next_id("tell", "store")).await([out](bool) {
+      out->ask("store", {});
+    });
+    return id;
+  }};
+}
+
+/// A move waits for its compaction, and lets the importer's requests pass meanwhile.
+caf::behavior store(caf::event_based_actor* self) {
+  const caf::message_handler compact{[self](caf::get_atom, const std::string& id, caf::flush_atom) {
+    record("handled", id);
+    call_outside(self, compaction_time, [] {});
+    return id;
+  }};
+  return compact.or_else(clerk());
 }
 
 /// Keeps its state outside, and saves it when its exit message comes.
@@ -166,6 +230,28 @@ caf::behavior topic(caf::event_based_actor* self) {
   };
 }
 
+#if HAS_RELEASE_0_7
+/// A topic for `paxtor::subscribe`. Only its subscribers keep it from being passivated.
+caf::behavior bulletin(caf::event_based_actor* self) {
+  const auto out = std::make_shared<outbox>(self);
+  const auto readers = std::make_shared<paxtor::subscribers>();
+  self->send(self, caf::tick_atom_v);
+  return {
+    [=](caf::subscribe_atom, const caf::actor& reader) { readers->add(reader); },
+    [=](caf::tick_atom tick) {
+      if (paxtor::singleton_context::of(self).reason() != paxtor::stop_reason::idle)
+        readers->publish(out->next_id("published", "bulletin"));
+      self->delayed_send(self, news_interval, tick);
+    },
+  };
+}
+#endif
+
+/// Nobody calls it after its start. Only its subscription keeps it from being passivated.
+caf::behavior board(caf::event_based_actor* self) {
+  return watcher(self, own_key(self));
+}
+
 /// Passes the handles that it gets on to the renderer, and keeps none.
 caf::behavior dispatcher(caf::event_based_actor* self) {
   const auto out = std::make_shared<outbox>(self);
@@ -190,8 +276,8 @@ caf::behavior renderer(caf::event_based_actor* self) {
   return {
     [=](caf::put_atom put, const std::string& id, const caf::actor& client, std::int32_t bytes) {
       record("handled", id);
-      const auto result =
-        out->next_id("push", "client." + std::to_string(std::hash<std::string>{}(id)));
+      const auto result = out->next_id(
+        "push", "client." + std::to_string(std::hash<std::string>{}(id)), "dispatcher");
       if (client)
         self->send(client, put, result, padding(bytes));
     },
@@ -217,15 +303,15 @@ caf::behavior roster(caf::event_based_actor* /*self*/) {
 }
 
 caf::behavior indexer(caf::event_based_actor* /*self*/) {
-  const auto index = [](const std::string& id, const article& text) {
+  const auto index = [](const std::string& id) {
     record("handled", id);
-    if (now_us() < text.useful_until_us)
+    if (indexes_slowly)
       std::this_thread::sleep_for(indexing_time);
     return id;
   };
   return {
-    [=](caf::get_atom, const std::string& id, const article& text) { return index(id, text); },
-    [=](caf::put_atom, const std::string& id, const article& text) { index(id, text); },
+    [=](caf::get_atom, const std::string& id, const article&) { return index(id); },
+    [=](caf::put_atom, const std::string& id, const article&) { index(id); },
   };
 }
 
@@ -235,21 +321,44 @@ caf::behavior quiet(caf::event_based_actor* /*self*/) {
 
 } // namespace
 
+caf::behavior watcher([[maybe_unused]] caf::event_based_actor* self, const std::string& name) {
+#if HAS_RELEASE_0_7
+  record("subscribed", name);
+  paxtor::subscribe(self, outbox{self}.named("bulletin"));
+#endif
+  const caf::message_handler hear{[name](const std::string& id) { record("heard", id, name); }};
+  return hear.or_else(clerk());
+}
+
 void add_singleton_types(caf::actor_system_config& config) {
   const std::map<std::string, caf::behavior (*)(caf::event_based_actor*)> types{
-    {"room", plain_chat},   {"user", plain_chat},
-    {"cart", cart},         {"supervisor", supervisor},
-    {"topic", topic},       {"dispatcher", dispatcher},
-    {"renderer", renderer}, {"roster", roster},
-    {"indexer", indexer},   {"quiet", quiet}};
+    {"room", tracked<plain_chat>},
+    {"user", tracked<plain_chat>},
+    {"cart", tracked<cart>},
+    {"supervisor", tracked<supervisor>},
+    {"topic", tracked<topic>},
+    {"board", tracked<board>},
+    {"importer", tracked<importer>},
+    {"store", tracked<store>},
+    {"dispatcher", tracked<dispatcher>},
+    {"renderer", tracked<renderer>},
+    {"roster", tracked<roster>},
+    {"indexer", tracked<indexer>},
+    {"quiet", tracked<quiet>}};
+  const std::map<std::string, caf::behavior (*)(durable_counter*)> durable_types{
+    {"durable_room", tracked<durable_chat, durable_counter>},
+    {"durable_user", tracked<durable_chat, durable_counter>},
+    {"account", tracked<account, durable_counter>},
+    {"journal", tracked<journal, durable_counter>}};
+  for (const auto& [name, function] : durable_types)
+    paxtor::add_durable_type(config, name, function, {.transactional = true});
   for (const auto& [name, function] : types)
     paxtor::add_actor_type(config, name, function);
-  for (const auto* name : {"durable_room", "durable_user"})
-    paxtor::add_durable_type(config, name, durable_chat, {.transactional = true});
 #if HAS_RELEASE_0_7
-  paxtor::add_actor_type(config, "poller", poller, {.quits_when_ready = true});
+  paxtor::add_actor_type(config, "bulletin", &tracked<bulletin>);
+  paxtor::add_actor_type(config, "poller", &tracked<poller>, {.quits_when_ready = true});
 #else
-  paxtor::add_actor_type(config, "poller", poller);
+  paxtor::add_actor_type(config, "poller", &tracked<poller>);
 #endif
 }
 
