@@ -190,14 +190,25 @@ TEST_CASE_FIXTURE(stage, "instance end: the host counts the one-way messages of 
   }
 }
 
-TEST_CASE_FIXTURE(stage, "instance end: the host counts what the children of a failed one lose") {
+struct hasty_stage : stage {
+  hasty_stage() : stage(1s) {}
+};
+
+TEST_CASE_FIXTURE(hasty_stage,
+                  "instance end: the host counts what the children of a failed one lose") {
   const auto handle = voter.api.name("k", "puppet");
   const auto child = child_of(handle);
   const auto sibling = child_of(handle);
   const gate busy;
   busy.hold(child);
   tell(child, job, 100);
-  tell(handle, [&](self_ptr self) { self->link_to(child), self->quit(caf::sec::runtime_error); });
+  SUBCASE("it fails by itself") {
+    tell(handle, [&](self_ptr self) { self->link_to(child), self->quit(caf::sec::runtime_error); });
+  }
+  SUBCASE("its host kills it") {
+    REQUIRE(ask(handle, [](self_ptr self) { self->set_exit_handler([](caf::exit_msg&) {}); }).ok());
+    drain();
+  }
   REQUIRE(eventually([&] { return has_ended(sibling); }));
   let_time_pass();
   busy.open();

@@ -269,10 +269,14 @@ TEST_CASE_FIXTURE(reader_stage, "subscription: an instance at either end of one 
   const auto subscribe = [&](const auto& self) {
     other_end = paxtor::subscribe(self, host.api.name("topic", "moody-publisher"), 1h);
   };
+  std::vector<caf::actor> children;
   step begin = subscribe;
   SUBCASE("it subscribes") {}
   SUBCASE("its child does") {
-    begin = [&](self_ptr self) { subscribe(adopt_puppet(self)); };
+    begin = [&](self_ptr self) {
+      children = {adopt_puppet(self), adopt_puppet(self), adopt_puppet(self)};
+      subscribe(children[1]);
+    };
   }
   SUBCASE("it has a subscriber") {
     begin = [&](self_ptr) {
@@ -309,6 +313,20 @@ TEST_CASE_FIXTURE(reader_stage, "subscription: many back off from a closed topic
     ++warnings;
   CHECK(warnings >= 1);
   CHECK(warnings <= 1 + took / 10s);
+}
+
+TEST_CASE_FIXTURE(reader_stage, "subscription: an instance that lasts ends the back-off") {
+  spawn_reader(voter, 1h);
+  const auto end_instance = [&] {
+    const auto before = heard.count("at host");
+    caf::anon_send_exit(topic_at(voter), caf::exit_reason::user_shutdown);
+    REQUIRE(heard.gets("at host", before + 1));
+  };
+  REQUIRE(heard.gets("at host"));
+  for (int ends = 0; ends < 7; ++ends) // The next one would cause the warning.
+    end_instance();
+  std::this_thread::sleep_for(10s);
+  CHECK(logged_by(end_instance).find("keeps ending") == std::string::npos);
 }
 
 } // namespace subscription_test

@@ -469,6 +469,18 @@ TEST_CASE("R5: an idle instance serves others while the link of a caller is behi
   CHECK(f.take_one<out::handing_over>().instance == first);
 }
 
+TEST_CASE("R5: the answer to a probe does not shorten a back-off") {
+  fixture f;
+  f.answers_probes = false;
+  f.start(idle_times);
+  f.ask(alice);
+  f.pass(8s);
+  f.host.on_exited(f.now, first, true, "boom");
+  f.answer_probes();
+  CHECK(f.take<out::spawn>().empty());
+  CHECK(f.wake() == idle_times.min_backoff);
+}
+
 TEST_CASE("R5: a passivation waits for a slow node and a long backlog") {
   fixture f;
   f.start();

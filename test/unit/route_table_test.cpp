@@ -276,4 +276,20 @@ TEST_CASE("idle sweep: a key that was idle once does not wait for its turn") {
   CHECK(keys.sweep(use) == std::vector{last});
 }
 
+TEST_CASE("R19: an actor is stranded only when no wire holds it any more") {
+  const node_key home{1};
+  const node_key reset{2};
+  const node_key healthy{3};
+  route_table routes{home};
+  for (const auto& peer : {reset, healthy}) {
+    routes.on_link_up(peer);
+    REQUIRE(routes.on_sent(peer, {home, 7}, 1));
+  }
+  routes.on_link_down(reset);
+  CHECK(routes.stranded_by(reset).empty());
+  routes.on_release(healthy, {home, 7}, 1);
+  CHECK(routes.stranded_by(reset) == std::vector<std::uint64_t>{7});
+  CHECK(routes.stranded_by(healthy).empty());
+}
+
 } // namespace route_table_test
