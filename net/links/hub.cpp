@@ -54,7 +54,8 @@ caf::actor spawn_hub(caf::actor_system& sys, std::shared_ptr<peer_table> peers,
         return hub_contact{};
       const auto self = known->self();
       return hub_contact{
-        known->member_secrets(), self.node.value, self.endpoint, link_to, on_dropped, find_linked};
+        known->member_secrets(), self.node.value, self.endpoint, link_to, on_dropped, find_linked,
+        self.node_name};
     });
   return hub;
 }

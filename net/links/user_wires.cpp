@@ -138,8 +138,6 @@ bool user_wires::on_told(node_id who, const caf::strong_actor_ptr& hub,
   const auto peer = peers_->find(who);
   if (!hub || (host && host->node() != hub->node()) || !peer)
     return false;
-  name_node(broker_, hub->node(), peer->hello.node_name);
-  name_node(broker_, self_->node(), peers_->self().node_name);
   auto& one = ways_[who];
   if (one.hub != hub) {
     if (one.hub)

@@ -4,7 +4,6 @@
 #include <cstddef>
 #include <exception>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -113,26 +112,12 @@ public:
     // First the proxies end, so that the next try of a call waits in its handle.
     wire_broker::purge_state(node);
     calls_.on_link_ended(node);
-    const std::lock_guard guard{names_mutex_};
-    names_.erase(node);
-  }
-
-  /// Any thread.
-  void name_node(const caf::node_id& node, const std::string& name) {
-    const std::lock_guard guard{names_mutex_};
-    names_[node] = name;
   }
 
 private:
   void flush_at_once(caf::io::connection_handle connection) override {
     if (auto scribe = by_id(connection))
       write_at_once(*scribe);
-  }
-
-  [[nodiscard]] std::string name_of_node(const caf::node_id& node) override {
-    const std::lock_guard guard{names_mutex_};
-    const auto known = names_.find(node);
-    return known != names_.end() ? known->second : to_string(node);
   }
 
   /// The receiver of a frame.
@@ -556,8 +541,6 @@ private:
   call_links calls_{*this};
   byte_buffer spare_payload_;
   caf::actor_id spawn_server_ = 0;
-  std::mutex names_mutex_;
-  std::map<caf::node_id, std::string> names_;
   log_limiter refused_;
 };
 
@@ -583,11 +566,6 @@ caf::actor broker_of(caf::actor_system& sys) {
 
 std::uint64_t progress_of(const caf::actor& io_broker) {
   return static_cast<broker*>(caf::actor_cast<caf::abstract_actor*>(io_broker))->progress();
-}
-
-void name_node(const caf::actor& io_broker, const caf::node_id& node, const std::string& name) {
-  if (auto* ours = dynamic_cast<broker*>(caf::actor_cast<caf::abstract_actor*>(io_broker)))
-    ours->name_node(node, name);
 }
 
 void ping(const caf::actor& io_broker) {

@@ -34,9 +34,6 @@ class sent_actors;
 /// A number that grows whenever the broker turns to another message. Any thread.
 [[nodiscard]] std::uint64_t progress_of(const caf::actor& io_broker);
 
-/// Tells the broker what its errors should call a node. Any thread.
-void name_node(const caf::actor& io_broker, const caf::node_id& node, const std::string& name);
-
 /// Sends the broker a message that does nothing but count as progress.
 void ping(const caf::actor& io_broker);
 

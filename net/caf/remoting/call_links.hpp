@@ -36,8 +36,6 @@ public:
   public:
     using wire_broker::wire_broker;
 
-    /// For errors.
-    [[nodiscard]] virtual std::string name_of_node(const caf::node_id& node) = 0;
     /// Like `flush`, but without a turn of the event loop if the socket has room.
     virtual void flush_at_once(caf::io::connection_handle connection) = 0;
     /// Chooses its way. It comes back to `add_message` if that is a batch.

@@ -51,6 +51,7 @@ struct hub_contact {
   std::function<void(const char* log_line)> on_dropped{};
   /// nullopt: there is no link with that node now.
   std::function<std::optional<linked_member>(std::uint64_t node)> find_linked{};
+  std::string name{};
 };
 
 /// Runs our broker on an I/O thread of its own. CAF has no free id for a module. So this one takes

@@ -81,6 +81,9 @@ public:
   void append_frame(const session::node_key& peer, frame_header header, std::string_view payload,
                     const passed_handles& handles);
 
+  /// For errors. Without a wire to that node, it is its id.
+  [[nodiscard]] std::string name_of_node(const caf::node_id& node);
+
 protected:
   struct peer_wire {
     session::node_key peer{};

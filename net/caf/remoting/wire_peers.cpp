@@ -62,6 +62,15 @@ auto wire_broker::wire_to(const std::optional<session::node_key>& peer) -> peer_
   return found != wires_.end() && valid(found->second.connection) ? &found->second : nullptr;
 }
 
+std::string wire_broker::name_of_node(const caf::node_id& node) {
+  std::string known;
+  if (node == this_node())
+    known = links_module::hub_of(system()).name;
+  else if (const auto wire = wires_.find(route_key(node)); wire != wires_.end())
+    known = wire->second.member.name;
+  return known.empty() ? to_string(node) : known;
+}
+
 void wire_broker::send_held_frames(peer_wire& wire) {
   if (wire.barriers.hold_frames() || wire.held.empty())
     return;
