@@ -1,7 +1,7 @@
 # The `paxtor` program. docs/reference/cli.md has its commands and exit statuses.
 
 # The commands and what only they use are the program's. The rest is for the demo, the benchmarks and tests as well.
-file(GLOB shared CONFIGURE_DEPENDS cli/*.cpp certs/*.cpp lock_runner/*.cpp state/*.cpp commands/*.cpp)
+file(GLOB shared CONFIGURE_DEPENDS cli/*.cpp certs/*.cpp lock_runner/*.cpp state/*.cpp state/*/*.cpp commands/*.cpp)
 set(commands ${shared})
 set(for_commands "/(.*_commands?|job_state|owners|query|runnable|state_[a-z]*|supervision|terminal)\\.cpp$")
 list(FILTER commands INCLUDE REGEX "${for_commands}")

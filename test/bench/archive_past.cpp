@@ -8,7 +8,7 @@
 #include "actors/guardian/guardian_program.hpp"
 #include "test/bench/follow.hpp"
 #include "test/support/processes/test_cluster.hpp"
-#include "tools/state/archive_writer.hpp"
+#include "tools/state/archive/archive_writer.hpp"
 
 namespace paxtor::tools {
 

@@ -17,7 +17,7 @@
 #include "tools/cli/stay.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/commands/archive_commands.hpp"
-#include "tools/state/archive_writer.hpp"
+#include "tools/state/archive/archive_writer.hpp"
 
 namespace paxtor::tools {
 

@@ -24,7 +24,7 @@
 #include "tools/cli/query.hpp"
 #include "tools/cli/stay.hpp"
 #include "tools/commands/commands.hpp"
-#include "tools/state/mirror_file.hpp"
+#include "tools/state/mirror/mirror_file.hpp"
 
 namespace paxtor::tools {
 

@@ -16,7 +16,7 @@
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/commands/archive_commands.hpp"
-#include "tools/state/archive_reader.hpp"
+#include "tools/state/archive/archive_reader.hpp"
 #include "tools/state/difference.hpp"
 
 namespace paxtor::tools {

@@ -15,12 +15,13 @@
 #include "tools/cli/text.hpp"
 #include "tools/commands/commands.hpp"
 #include "tools/lock_runner/runnable.hpp"
-#include "tools/state/filter_process.hpp"
-#include "tools/state/repair_save.hpp"
-#include "tools/state/state_file.hpp"
-#include "tools/state/state_holds.hpp"
-#include "tools/state/state_preview.hpp"
-#include "tools/state/state_source.hpp"
+#include "tools/state/export/state_file.hpp"
+#include "tools/state/export/state_source.hpp"
+#include "tools/state/import/filter_process.hpp"
+#include "tools/state/import/repair_save.hpp"
+#include "tools/state/import/state_holds.hpp"
+#include "tools/state/import/state_preview.hpp"
+#include "tools/state/import/state_reader.hpp"
 
 namespace paxtor::tools {
 

@@ -31,10 +31,10 @@
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/commands/commands.hpp"
-#include "tools/state/backup_file.hpp"
-#include "tools/state/page_spool.hpp"
-#include "tools/state/restore_target.hpp"
-#include "tools/state/state_download.hpp"
+#include "tools/state/backup/backup_file.hpp"
+#include "tools/state/backup/page_spool.hpp"
+#include "tools/state/backup/restore_target.hpp"
+#include "tools/state/backup/state_download.hpp"
 #include "tools/state/temporary_database.hpp"
 
 namespace paxtor::tools {

@@ -28,14 +28,15 @@
 #include "tools/cli/text.hpp"
 #include "tools/commands/archive_commands.hpp"
 #include "tools/commands/commands.hpp"
-#include "tools/state/mirror_connection.hpp"
-#include "tools/state/state_census.hpp"
-#include "tools/state/state_digests.hpp"
-#include "tools/state/state_file.hpp"
-#include "tools/state/state_holds.hpp"
-#include "tools/state/state_import.hpp"
-#include "tools/state/state_rows.hpp"
-#include "tools/state/state_source.hpp"
+#include "tools/state/export/state_census.hpp"
+#include "tools/state/export/state_digests.hpp"
+#include "tools/state/export/state_file.hpp"
+#include "tools/state/export/state_rows.hpp"
+#include "tools/state/export/state_source.hpp"
+#include "tools/state/import/state_holds.hpp"
+#include "tools/state/import/state_import.hpp"
+#include "tools/state/import/state_reader.hpp"
+#include "tools/state/sql_file.hpp"
 
 namespace paxtor::tools {
 

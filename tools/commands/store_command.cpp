@@ -27,7 +27,7 @@
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/commands/commands.hpp"
-#include "tools/state/state_inspection.hpp"
+#include "tools/state/backup/state_inspection.hpp"
 
 namespace paxtor::tools {
 

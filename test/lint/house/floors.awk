@@ -65,6 +65,7 @@ BEGIN {
   rooms["net"] = " transport guardian telemetry caf links "
   rooms["actors"] = " common config roles durable singleton client guardian node http api testing "
   rooms["tools"] = " cli certs lock_runner state commands . "
+  rooms["tools/state"] = " . mirror archive backup export import "
 
   split("base paxos registry session values", names, " ")
   for (i in names) pure[names[i]] = 1
@@ -86,9 +87,8 @@ BEGIN {
 FNR == 1 {
   floor = floor_of(FILENAME)
   in_comment = 0
-  if (rank_of(FILENAME) == 0) report("room", "floors.awk does not list this folder among the rooms of " parent)
-  own_parent = parent
-  own_rank = rank_of(FILENAME)
+  for (parent in rooms)
+    if (rank_of(FILENAME) == 0) report("room", "floors.awk does not list this folder among the rooms of " parent)
 }
 
 { line = strip($0) }
@@ -131,16 +131,19 @@ function floor_of(path) {
   return path
 }
 
-# The position of a file's subfolder in `rooms`: 0 if it is not listed, -1 if its floor has no rooms. Sets `parent`.
+# The position of a file's subfolder in `rooms[parent]`: 0 if it is not listed, -1 if the file lies elsewhere.
 function rank_of(path,    room) {
-  for (parent in rooms) {
-    if (index(path, parent "/") != 1) continue
-    room = substr(path, length(parent) + 2)
-    if (!sub(/\/.*/, "", room)) room = "."
-    return index(rooms[parent], " " room " ")
-  }
-  parent = ""
-  return -1
+  if (index(path, parent "/") != 1) return -1
+  room = substr(path, length(parent) + 2)
+  if (!sub(/\/.*/, "", room)) room = "."
+  return index(rooms[parent], " " room " ")
+}
+
+# Whether `target` lies in a later subfolder than the present file. Sets `parent` to the folder of both.
+function lies_higher(target) {
+  for (parent in rooms)
+    if (rank_of(FILENAME) >= 0 && rank_of(target) > rank_of(FILENAME)) return 1
+  return 0
 }
 
 function check_include(target, quoted,    to, actor) {
@@ -158,7 +161,7 @@ function check_include(target, quoted,    to, actor) {
   else if ((floor == "api" || floor == "values") && quoted) report("api", "a public header includes \"" target "\"")
   else if (index(may[floor], " " to " ") == 0)
     report("floor", floor " includes " target ", which is " to)
-  else if (quoted && rank_of(target) > own_rank && parent == own_parent)
+  else if (quoted && lies_higher(target))
     report("room", "includes " target ", which lies in a higher subfolder of " parent)
   else if ((floor == "actors" || FILENAME ~ /^net\/links\//) && to ~ /^(paxos|session|registry)$/) {
     actor = FILENAME

@@ -8,8 +8,8 @@
 #include "test/system/cluster/sql_reader.hpp"
 #include "test/system/cluster/support.hpp"
 #include "test/unit/row_feed_world.hpp"
-#include "tools/state/archive_reader.hpp"
-#include "tools/state/archive_writer.hpp"
+#include "tools/state/archive/archive_reader.hpp"
+#include "tools/state/archive/archive_writer.hpp"
 
 namespace archive_file_test {
 

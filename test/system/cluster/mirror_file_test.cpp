@@ -1,6 +1,6 @@
 // The SQLite file of `paxtor state mirror`, without a cluster.
 
-#include "tools/state/mirror_file.hpp"
+#include "tools/state/mirror/mirror_file.hpp"
 
 #include <array>
 #include <chrono>

@@ -14,10 +14,10 @@
 #include "libpaxtor/session/durable/named_alarms.hpp"
 #include "libpaxtor/session/durable/outgoing_message.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
+#include "tools/state/backup/part_sizer.hpp"
 #include "tools/state/difference.hpp"
-#include "tools/state/hold_rounds.hpp"
-#include "tools/state/part_sizer.hpp"
-#include "tools/state/repair_save.hpp"
+#include "tools/state/import/hold_rounds.hpp"
+#include "tools/state/import/repair_save.hpp"
 
 namespace state_rules_test {
 

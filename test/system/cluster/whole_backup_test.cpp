@@ -18,7 +18,7 @@
 #include "libpaxtor/storage/cell_tables.hpp"
 #include "libpaxtor/storage/snapshot_file.hpp"
 #include "test/system/cluster/support.hpp"
-#include "tools/state/stamp_store.hpp"
+#include "tools/state/backup/stamp_store.hpp"
 
 namespace whole_backup_test {
 

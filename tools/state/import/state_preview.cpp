@@ -1,0 +1,165 @@
+#include "tools/state/import/state_preview.hpp"
+
+#include <iostream>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/registry/reports.hpp"
+#include "libpaxtor/session/durable/named_alarms.hpp"
+#include "tools/cli/exit_status.hpp"
+#include "tools/cli/query.hpp"
+#include "tools/cli/text.hpp"
+#include "tools/state/difference.hpp"
+#include "tools/state/state_messages.hpp"
+
+namespace paxtor::tools {
+
+namespace {
+
+constexpr std::size_t max_previewed_keys = 1000;
+constexpr std::size_t max_preview_bytes = std::size_t{16} << 20U;
+/// These two are for each risk, so that many of one kind hide no other.
+constexpr std::size_t max_preview_warnings = 1000;
+constexpr std::size_t max_printed_warnings = 10;
+
+/// By id.
+std::map<std::string, session::outgoing_message> waiting_messages_of(const stored_state& state) {
+  std::map<std::string, session::outgoing_message> found;
+  if (state.wake_at)
+    for (const auto& [name, message] : session::messages_of(state))
+      if (message.is_waiting())
+        found.emplace(message.id, message);
+  return found;
+}
+
+/// Each as its name for people, and its time.
+std::set<std::pair<std::string, wall_time>> due_alarms_of(const stored_state& state,
+                                                          wall_time until) {
+  std::set<std::pair<std::string, wall_time>> found;
+  if (state.alarm && *state.alarm <= until)
+    found.emplace("its alarm", *state.alarm);
+  if (!state.wake_at || *state.wake_at > until)
+    return found;
+  const session::row_table rows{registry::cell_of(state).parts};
+  for (const auto& [name, row] : rows.all())
+    if (const auto alarm = session::read_alarm(rows, name);
+        alarm && std::cmp_less_equal(alarm->due_ms, until.time_since_epoch().count()))
+      found.emplace("its alarm " + json_line(nlohmann::json::array({alarm->kind, alarm->id})),
+                    wall_time{std::chrono::milliseconds{alarm->due_ms}});
+  return found;
+}
+
+} // namespace
+
+void change_preview::add(const stored_state* before, const stored_state& after) {
+  if (shows_differences_)
+    add_difference(before, after);
+  if (after.kind != state_kind::singleton)
+    return;
+  replaces_singleton_ = replaces_singleton_ || before != nullptr;
+  const stored_state none;
+  const auto& replaced = before != nullptr ? *before : none;
+  check_messages(replaced, after);
+  check_answers(replaced, after);
+  check_alarms(replaced, after);
+}
+
+void change_preview::add_difference(const stored_state* before, const stored_state& after) {
+  if (differences_.size() >= max_previewed_keys || difference_bytes_ >= max_preview_bytes) {
+    ++more_differences_;
+    return;
+  }
+  // C7: a state without parts and times ceases to exist.
+  const bool stays = !after.parts.empty() || after.alarm || after.tidy_at;
+  const auto difference = difference_of(before, stays ? &after : nullptr);
+  differences_.push_back({{"kind", to_string(after.kind)},
+                          {"key", nlohmann::json::parse(after.key)},
+                          {"change", name_of_change(difference.change)},
+                          {"items", difference_json(difference)}});
+  difference_bytes_ += json_line(differences_.back()).size();
+  lines_.push_back(to_string(after.kind) + " " + printable(after.key) + ": "
+                   + name_of_change(difference.change));
+  for (const auto& line : difference_lines(difference))
+    lines_.push_back("  " + line);
+}
+
+void change_preview::check_messages(const stored_state& before, const stored_state& after) {
+  auto dropped = waiting_messages_of(before);
+  for (const auto& [id, message] : waiting_messages_of(after))
+    if (dropped.erase(id) == 0)
+      warn(after, "runs_again", show_message(message) + " comes back, and may run again");
+  for (const auto& [id, message] : dropped)
+    warn(after, "dropped", show_message(message) + " is dropped, and may never run");
+}
+
+void change_preview::check_answers(const stored_state& before, const stored_state& after) {
+  std::map<std::string, std::size_t> lost_by_sender;
+  for (const auto& [name, bytes] : before.parts)
+    if (session::stored_answer answer; name.starts_with(registry::inbox_prefix)
+                                       && !after.parts.contains(name)
+                                       && paxtor::decode(bytes, answer))
+      ++lost_by_sender[answer.sender];
+  for (const auto& [sender, count] : lost_by_sender)
+    warn(after, "loses_effect",
+         "it forgets " + std::to_string(count)
+           + (count == 1 ? " durable message" : " durable messages")
+           + (sender.empty() ? "" : " from " + registry::brief(sender))
+           + ". Each loses its effect, or runs again if its sender lacks the answer");
+}
+
+void change_preview::check_alarms(const stored_state& before, const stored_state& after) {
+  const auto pending = due_alarms_of(before, now_);
+  for (const auto& alarm : due_alarms_of(after, now_))
+    if (!pending.contains(alarm))
+      warn(after, "rings_again",
+           alarm.first + " was due at " + to_string(alarm.second) + ", and may ring again");
+}
+
+void change_preview::warn(const stored_state& state, const char* risk, const std::string& text) {
+  if (++warnings_by_risk_[risk] > max_preview_warnings)
+    ++more_warnings_;
+  else
+    warnings_.push_back(
+      {{"key", nlohmann::json::parse(state.key)}, {"risk", risk}, {"text", shortened(text)}});
+}
+
+void change_preview::print_warnings() const {
+  std::map<std::string, std::size_t> by_risk;
+  auto left_out = more_warnings_;
+  for (const auto& warning : warnings_) {
+    if (++by_risk[warning.at("risk").get<std::string>()] > max_printed_warnings)
+      ++left_out;
+    else
+      complain("warning: " + registry::brief(json_line(warning.at("key"))) + ": "
+                 + warning.at("text").get<std::string>(),
+               exit_ok);
+  }
+  if (left_out > 0)
+    complain("warning: " + std::to_string(left_out)
+               + " more of these are not shown; --json has the first "
+               + std::to_string(max_preview_warnings) + " of each risk",
+             exit_ok);
+}
+
+void change_preview::print_text(const std::string& summary) const {
+  std::cout << summary << '\n';
+  for (const auto& line : lines_)
+    std::cout << line << '\n';
+  if (more_differences_ > 0)
+    std::cout << "Keys that are not shown: " << more_differences_ << ".\n";
+  flush_output();
+}
+
+void change_preview::print_object(nlohmann::json summary) const {
+  summary["warnings"] = warnings_;
+  summary["more_warnings"] = more_warnings_;
+  if (shows_differences_) {
+    summary["differences"] = differences_;
+    summary["more_differences"] = more_differences_;
+  }
+  print_json(summary);
+}
+
+} // namespace paxtor::tools
