@@ -222,6 +222,8 @@ public:
   bool leading = true;
   ballot by{1, voter_id{1}};
   duration latency{0};
+  /// False: it answers as a leader before 0.7.0.
+  bool leader_feeds_rows = true;
   /// Of one message of a sync.
   std::size_t sync_bytes = std::size_t{1} << 20;
   /// True for parts of syncs that are lost.
@@ -298,6 +300,8 @@ private:
   }
 
   void handle(std::size_t i, read& what) {
+    if (auto* feed = std::get_if<registry::query_changes>(&what.what); feed && !leader_feeds_rows)
+      feed->filter.key = R"("no such key")";
     reply(i, leader, read_answer{what.id, registry::encode(machine.ask(what.what))});
   }
 

@@ -1,5 +1,6 @@
 // D9 on the follower's node. This world's leader announces no change unless the test does.
 
+#include "libpaxtor/registry/row_page.hpp"
 #include "libpaxtor/session/node/feed_lag.hpp"
 #include "test/unit/node_world.hpp"
 
@@ -95,6 +96,21 @@ TEST_CASE("D9: a follower asks a new leader at once") {
   w.new_leader(voter_id{2});
   w.members[0].receive(w.now, w.leader, renewed{w.at(0).session(), 0, w.by});
   CHECK(w.changes_within(50ms) == 1);
+}
+
+TEST_CASE("D10: a follower of rows skips no save if an older voter leads for an instant") {
+  following_world w;
+  w.request.filter.key = registry::all_rows_key;
+  REQUIRE(w.next_within(2s));
+  w.save("a");
+  w.leader_feeds_rows = false;
+  w.announce();
+  const auto empty = w.next_within(100ms);
+  w.leader_feeds_rows = true;
+  const auto news = empty ? w.next_within(2s) : w.page_within(2s);
+  REQUIRE((news && news->page));
+  CHECK(registry::unwrap_rows(*news->page).value().rows.size() == 1);
+  CHECK((empty && empty->page && !registry::unwrap_rows(*empty->page)));
 }
 
 TEST_CASE("D9: a follower that is behind gets its pages without a pause, and none unasked") {
