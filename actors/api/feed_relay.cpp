@@ -1,6 +1,8 @@
 // cluster::follow: an actor for each feed. It decodes the agent's pages, which would take too long
 // on the agent's thread, and passes them on.
 
+#include "actors/api/feed_relay.hpp"
+
 #include <utility>
 #include <variant>
 
@@ -13,8 +15,6 @@
 #include "libpaxtor/session/durable/feed_changes.hpp"
 
 namespace paxtor::detail {
-
-namespace {
 
 call follow_call(const follow_options& options) {
   if (options.key && !options.key->ok())
@@ -40,6 +40,18 @@ change_list list_for_error(const caf::error& error) {
   return {.error = code, .problem = describe(error), .ended = !passes};
 }
 
+change_list list_for(const session::followed& news, const call& follow) {
+  const auto& filter = std::get<session::follow_request>(follow.body->request).filter;
+  const auto& page = *news.page;
+  return {.changes = session::changes_of(page),
+          .cursor = session::cursor_text(news.cursor, filter),
+          .current = page.current,
+          .index = page.current ? page.next.since.value : 0,
+          .behind = page.behind};
+}
+
+namespace {
+
 /// Ends with its reader, or after an error that does not pass. It asks for the next page only when
 /// the reader has handled the last one.
 class feed_relay : public reader_relay {
@@ -61,18 +73,8 @@ private:
 
   void ask() {
     request(agent_, caf::infinite, next_)
-      .then([this](const session::followed& news) { tell(list_for(news)); },
+      .then([this](const session::followed& news) { tell(list_for(news, next_)); },
             [this](const caf::error& error) { tell(list_for_error(error)); });
-  }
-
-  [[nodiscard]] change_list list_for(const session::followed& news) const {
-    const auto& filter = std::get<session::follow_request>(next_.body->request).filter;
-    const auto& page = *news.page;
-    return {.changes = session::changes_of(page),
-            .cursor = session::cursor_text(news.cursor, filter),
-            .current = page.current,
-            .index = page.current ? page.next.since.value : 0,
-            .behind = page.behind};
   }
 
   void tell(change_list page) {

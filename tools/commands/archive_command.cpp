@@ -1,7 +1,6 @@
 /// `paxtor state archive`: reads the feed of rows, and writes it to an archive.
 
 #include <chrono>
-#include <future>
 #include <memory>
 #include <optional>
 #include <string>
@@ -14,10 +13,10 @@
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/literal_words.hpp"
 #include "tools/cli/owners.hpp"
-#include "tools/cli/stay.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/commands/archive_commands.hpp"
 #include "tools/state/archive/archive_writer.hpp"
+#include "tools/state/feed_loop.hpp"
 
 namespace paxtor::tools {
 
@@ -29,78 +28,40 @@ struct archive_args {
   std::optional<std::string> keep;
   bool until_current = false;
   bool new_cluster = false;
-};
-
-/// Thrown to end the command by this signal, wherever it waits.
-struct archive_interrupted {
-  int signal_number = 0;
-};
-
-/// One follower of the feed of rows. It is an actor, so that the command can wait for signals too.
-class row_follower {
-public:
-  using answer = caf::expected<session::followed>;
-
-  row_follower(client& node, const session::feed_cursor& after) {
-    const auto call = detail::make_call(
-      session::follow_request{{.key = std::string{registry::all_rows_key}}, after}, {});
-    actor_ = node.system().spawn(
-      [api = node.api(), call, next = next_](caf::event_based_actor* self) -> caf::behavior {
-        return {[self, api, call, next](bool) {
-          const auto promise = std::make_shared<std::promise<answer>>(std::move(*next));
-          detail::call_sender::send(api, self, call)
-            .then([promise](const session::followed& news) { promise->set_value(news); },
-                  [promise](const caf::error& error) { promise->set_value(error); });
-        }};
-      });
-  }
-  ~row_follower() { caf::anon_send_exit(actor_, caf::exit_reason::kill); }
-  row_follower(const row_follower&) = delete;
-  row_follower& operator=(const row_follower&) = delete;
-
-  /// REQUIRES: the last call has its answer.
-  [[nodiscard]] std::future<answer> ask() {
-    *next_ = {};
-    auto future = next_->get_future();
-    caf::anon_send(actor_, true);
-    return future;
-  }
-
-private:
-  std::shared_ptr<std::promise<answer>> next_ = std::make_shared<std::promise<answer>>();
-  caf::actor actor_;
+  bool compare = false;
 };
 
 /// Decides when the archive commits, and tells people how it fares.
 class archive_run {
 public:
-  archive_run(const archive_args& args, std::optional<std::chrono::milliseconds> keep, client& node,
-              signals& stop)
-      : args_(args), node_(node), stop_(stop), file_(args.file, keep, [this] {
+  archive_run(const archive_args& args, std::optional<std::chrono::milliseconds> keep,
+              feed_loop& loop)
+      : args_(args), loop_(loop), file_(args.file, keep, [this] {
           report("waiting for another program's transaction in " + args_.file);
-          pause(poll_interval);
+          loop_.pause(poll_interval);
         }) {}
 
   void run() {
     // First, because a full disk may have ended the last run.
     while (file_.prune()) {
       commit();
-      pause({});
+      loop_.pause({});
     }
     commit();
-    while (!args_.until_current || !has_moment_)
-      read_page();
+    const session::follow_request rows{{.key = std::string{registry::all_rows_key}},
+                                       args_.compare ? session::feed_cursor{} : file_.cursor()};
+    const auto on_page = [this](const session::followed& news, paxtor::duration waited) {
+      // The leader may have made a slow page long before this time.
+      take(news, waited <= max_moment_distance);
+      return !args_.until_current || !has_moment_;
+    };
+    loop_.read(detail::make_call(rows, {}), {on_page, [this] { commit(); }, exit_failure});
   }
 
 private:
   static constexpr std::chrono::milliseconds poll_interval{100};
   static constexpr std::chrono::seconds commit_interval{1};
   static constexpr std::chrono::seconds lag_interval{10};
-
-  void pause(std::chrono::milliseconds time) {
-    if (const auto number = wait_for_end(stop_, time); number != 0)
-      throw archive_interrupted{number};
-  }
 
   void report(const std::string& news) {
     if (std::exchange(last_report_, news) != news)
@@ -112,53 +73,30 @@ private:
     committed_at_ = actors::boot_now();
   }
 
-  void read_page() {
-    if (!follower_)
-      follower_.emplace(node_, file_.cursor());
-    if (!asked_at_)
-      asked_at_ = actors::boot_now();
-    auto future = follower_->ask();
-    do
-      pause({});
-    while (future.wait_for(poll_interval) != std::future_status::ready);
-    const auto news = future.get();
-    if (!news)
-      return on_error(news.error());
+  void take(const session::followed& news, bool is_fresh) {
     const auto received = now();
-    // The leader may have made a slow page long before this time.
-    const bool is_fresh = actors::boot_now() - *asked_at_ <= max_moment_distance;
-    asked_at_.reset();
-    const auto rows = registry::unwrap_rows(*news->page);
+    const auto rows = registry::unwrap_rows(*news.page);
     if (!rows)
       return on_old_leader();
-    check_cluster(news->cursor.cluster);
-    if (news->page->reset && file_.cursor().cluster.valid())
+    check_cluster(news.cursor.cluster);
+    if (news.page->reset && file_.cursor().cluster.valid())
       report("comparing all state with " + args_.file + "; its moments stay");
-    file_.apply(*rows, news->cursor);
+    file_.apply(*rows, news.cursor);
     rows_since_moment_ += rows->rows.size();
-    if (news->page->current && is_fresh)
+    if (news.page->current && is_fresh)
       on_current(*rows, received);
     else
-      on_behind(*news->page);
+      on_behind(*news.page);
   }
 
-  void on_error(const caf::error& error) {
-    commit();
-    if (const auto code = code_of(error); code != errc::timed_out && code != errc::overloaded)
-      throw failure{error};
-    report(describe(error) + "; this command keeps trying");
-  }
-
-  /// Its empty page has moved the follower's cursor, so a new follower begins at the file's.
   void on_old_leader() {
     commit();
-    follower_.reset();
     const std::string why = "the leader is older than 0.7.0, and cannot feed an archive: upgrade "
                             "the voters";
     if (args_.until_current)
       throw failure{why, exit_failure};
     report(why + "; this command keeps trying");
-    pause(std::chrono::seconds{1});
+    loop_.pause(std::chrono::seconds{1});
   }
 
   /// Else an empty new cluster would become the latest moment of a lost one.
@@ -197,14 +135,10 @@ private:
   }
 
   const archive_args& args_;
-  client& node_;
-  signals& stop_;
+  feed_loop& loop_;
   /// Opening `file_` already uses it.
   std::string last_report_;
   archive_writer file_;
-  std::optional<row_follower> follower_;
-  /// When it first asked for the page that it waits for.
-  std::optional<paxtor::time_point> asked_at_;
   paxtor::time_point committed_at_;
   paxtor::time_point report_lag_at_ = actors::boot_now() + lag_interval;
   std::uint64_t rows_since_moment_ = 0;
@@ -222,13 +156,8 @@ std::chrono::milliseconds typed_keep(const std::string& text) {
 
 int run_state_archive(const archive_args& args) {
   const auto keep = args.keep ? std::optional{typed_keep(*args.keep)} : std::nullopt;
-  return stay_until_signal(args.given, "archive", [&](client& node, signals& stop) {
-    try {
-      archive_run{args, keep, node, stop}.run();
-      return 0;
-    } catch (const archive_interrupted& interruption) {
-      return interruption.signal_number;
-    }
+  return feed_loop::run(args.given, "archive", [&](feed_loop& loop) {
+    archive_run{args, keep, loop}.run();
   });
 }
 
@@ -245,6 +174,8 @@ void add_archive_command(CLI::App& state_group, command_line& line) {
   sub->add_flag("--until-current", args->until_current, "exit after one moment");
   sub->add_flag("--new-cluster", args->new_cluster,
                 "go on with a restored or new cluster; keeps the old moments");
+  sub->add_flag("--compare", args->compare,
+                "first compare all state with the cluster, and archive what differs");
   args->given.add_to(*sub, stay::command);
   sub->remove_option(sub->get_option("--json"));
   sub->footer(

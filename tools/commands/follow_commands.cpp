@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <exception>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -11,9 +10,8 @@
 #include <utility>
 
 #include <CLI/CLI.hpp>
-#include <caf/after.hpp>
-#include <caf/scoped_actor.hpp>
 
+#include "actors/api/feed_relay.hpp"
 #include "actors/common/boot_clock.hpp"
 #include "libpaxtor/session/node/feed_cursor.hpp"
 #include "libpaxtor/session/node/feed_lag.hpp"
@@ -22,8 +20,8 @@
 #include "tools/cli/owners.hpp"
 #include "tools/cli/progress.hpp"
 #include "tools/cli/query.hpp"
-#include "tools/cli/stay.hpp"
 #include "tools/commands/commands.hpp"
+#include "tools/state/feed_loop.hpp"
 #include "tools/state/mirror/mirror_file.hpp"
 
 namespace paxtor::tools {
@@ -43,70 +41,15 @@ struct feed_args {
   bool reset = false;
 };
 
-/// Thrown to end the command by this signal, wherever it waits.
-struct feed_interrupted {
-  int signal_number = 0;
-};
-
-void interrupt_feed_on(int signal_number) {
-  if (signal_number != 0)
-    throw feed_interrupted{signal_number};
-}
-
-int stay_with_feed(const feed_args& args, const std::function<void(client&, signals&)>& work) {
-  return stay_until_signal(args.given, "state", [&](client& node, signals& stop) {
-    try {
-      work(node, stop);
-      return 0;
-    } catch (const feed_interrupted& interruption) {
-      return interruption.signal_number;
-    }
-  });
-}
-
-/// Says on stderr when the cluster stops answering, and when it answers again. `was_failing` is the
-/// result of the last call. THROWS: a `failure` if no page will come any more.
-bool report_feed_problem(const change_list& page, bool was_failing) {
-  const bool is_failing = page.error != errc::none;
-  if (page.ended)
-    throw failure{page.problem, status_of(make_error(page.error, page.problem))};
-  if (is_failing != was_failing)
-    mention(is_failing ? page.problem + "; this command keeps trying"
-                       : "the cluster answers again");
-  return is_failing;
-}
-
-/// Calls `take` with each page, and `idle` every 100 ms without one. The node asks for the next
-/// page only when `take` has returned, and keeps its lease in other threads meanwhile.
-void read_feed_pages(client& node, signals& stop, const follow_options& which, bool until_current,
+void read_feed_pages(feed_loop& loop, const follow_options& which, bool until_current,
                      const std::function<void(const change_list&)>& take,
                      const std::function<void()>& idle) {
-  caf::scoped_actor self{node.system()};
-  node.api().follow(self, which);
-  bool is_failing = false;
-  bool is_done = false;
-  std::exception_ptr thrown;
-  while (!is_done) {
-    bool has_page = false;
-    const auto on_page = [&](const change_list& page) {
-      try {
-        is_failing = report_feed_problem(page, is_failing);
-        has_page = !is_failing;
-        if (has_page)
-          take(page);
-        is_done = until_current && page.current;
-      } catch (...) {
-        thrown = std::current_exception(); // It must not unwind CAF's mailbox.
-      }
-    };
-    self->receive(
-      on_page, caf::after(std::chrono::milliseconds{100}) >> [] {});
-    if (thrown)
-      std::rethrow_exception(thrown);
-    if (!has_page)
-      idle();
-    interrupt_feed_on(wait_for_end(stop, {}));
-  }
+  const auto follow = detail::follow_call(which);
+  const auto on_page = [&](const session::followed& news, paxtor::duration) {
+    take(detail::list_for(news, follow));
+    return !until_current || !news.page->current;
+  };
+  loop.read(follow, {on_page, idle});
 }
 
 // -- follow ---------------------------------------------------------------------------------------
@@ -126,19 +69,19 @@ int run_state_follow(const feed_args& args) {
                              .prefix = args.prefix.value_or(""),
                              .key = args.key ? std::optional{typed_key(*args.key)} : std::nullopt,
                              .after = args.after.value_or("")};
-  return stay_with_feed(args, [&](client& node, signals& stop) {
+  return feed_loop::run(args.given, "state", [&](feed_loop& loop) {
     // A mistyped filter would look like a quiet feed.
     bool is_first_copy_empty = which.after.empty();
     const auto print = [&](const change_list& page) {
-      interrupt_feed_on(write_out(stop, lines_of_feed_page(page)));
+      loop.print(lines_of_feed_page(page));
       if (std::ranges::count(page.changes, change_kind::singleton, &state_change::kind) > 0)
         is_first_copy_empty = false;
       if (page.current && std::exchange(is_first_copy_empty, false))
         mention(args.until_current ? "no saved state found"
                                    : "no saved state found so far; waiting for changes");
     };
-    const auto notice_closed_pipe = [&] { interrupt_feed_on(write_out(stop, {})); };
-    read_feed_pages(node, stop, which, args.until_current, print, notice_closed_pipe);
+    const auto notice_closed_pipe = [&] { loop.print({}); };
+    read_feed_pages(loop, which, args.until_current, print, notice_closed_pipe);
   });
 }
 
@@ -147,10 +90,9 @@ int run_state_follow(const feed_args& args) {
 /// Decides when a `mirror_file` commits, and tells people how far it is.
 class mirror_writer {
 public:
-  mirror_writer(const feed_args& args, client& node, signals& stop)
+  mirror_writer(const feed_args& args, feed_loop& loop)
       : args_(args),
-        node_(node),
-        stop_(stop),
+        loop_(loop),
         file_(args.file, [this] { wait_for_unlock(); }),
         cluster_id_(args.reset ? 0 : file_.cluster_id()) {}
 
@@ -162,7 +104,7 @@ public:
     if (!which.after.empty() && !file_.has_been_current())
       begin_progress(file_.count_singletons());
     read_feed_pages(
-      node_, stop_, which, args_.until_current, [this](const change_list& page) { take(page); },
+      loop_, which, args_.until_current, [this](const change_list& page) { take(page); },
       [this] { commit(); });
   }
 
@@ -182,11 +124,11 @@ private:
       mention("waiting for another program's transaction in " + args_.file);
       mention_lock_at_ = steady::time_point::max();
     }
-    interrupt_feed_on(wait_for_end(stop_, unlock_poll_interval));
+    loop_.pause(unlock_poll_interval);
   }
 
   void check_cluster() {
-    const auto joined = node_.api().status().cluster_id;
+    const auto joined = loop_.node().api().status().cluster_id;
     if (cluster_id_ != 0 && cluster_id_ != joined)
       throw failure{args_.file + " mirrors the cluster " + std::to_string(cluster_id_)
                       + ", and this is the cluster " + std::to_string(joined)
@@ -198,10 +140,10 @@ private:
 
   void begin_progress(std::uint64_t copied) {
     constexpr std::chrono::seconds patience{2};
-    const auto counts =
-      await<cluster_counts>(node_.system(), patience, [api = node_.api(), patience](auto* self) {
-        return api.counts(self, {.deadline = patience});
-      });
+    const auto counts = await<cluster_counts>(loop_.node().system(), patience,
+                                              [api = loop_.node().api(), patience](auto* self) {
+                                                return api.counts(self, {.deadline = patience});
+                                              });
     total_ = counts ? counts->states : 0;
     copied_ = copied;
     progress_.emplace();
@@ -241,7 +183,7 @@ private:
     if (!std::exchange(has_said_current_, true))
       mention(args_.file + " is current, and follows the cluster until Ctrl-C");
     // Later changes then share a page, and other writers find the file unlocked.
-    interrupt_feed_on(wait_for_end(stop_, min_commit_interval));
+    loop_.pause(min_commit_interval);
   }
 
   void commit() {
@@ -251,8 +193,7 @@ private:
   }
 
   const feed_args& args_;
-  client& node_;
-  signals& stop_;
+  feed_loop& loop_;
   /// Set if the file was locked since the last commit. Opening `file_` already uses it.
   std::optional<steady::time_point> mention_lock_at_;
   mirror_file file_;
@@ -268,8 +209,8 @@ private:
 };
 
 int run_state_mirror(const feed_args& args) {
-  return stay_with_feed(args, [&](client& node, signals& stop) {
-    mirror_writer{args, node, stop}.run();
+  return feed_loop::run(args.given, "state", [&](feed_loop& loop) {
+    mirror_writer{args, loop}.run();
   });
 }
 

@@ -15,6 +15,7 @@
 #include "libpaxtor/base/text.hpp"
 #include "test/system/cluster/kept_nodes.hpp"
 #include "test/system/cluster/sql_reader.hpp"
+#include "tools/state/archive/archive_writer.hpp"
 
 namespace archive_test {
 
@@ -198,6 +199,24 @@ TEST_CASE("archive: a full disk ends the command, and keeps the moments") {
   CHECK(cluster.must({"get", "a", "--from", cluster.file}) == "1\n");
   cluster.add_moment();
   CHECK((cluster.export_at("latest") == states_in(cluster.must({"export"}))));
+}
+
+TEST_CASE("archive: --compare heals one that has skipped a save") {
+  const archived_cluster cluster;
+  cluster.load(cart("a", 1));
+  cluster.add_moment();
+  cluster.load(cart("a", 2));
+  const auto other = cluster.nodes.files.file("other");
+  cluster.must({"archive", other, "--until-current"});
+  {
+    paxtor::tools::archive_writer skipping{cluster.file, {}, [] {}};
+    skipping.apply({}, paxtor::tools::archive_writer{other, {}, [] {}}.cursor());
+    skipping.commit();
+  }
+  cluster.add_moment();
+  REQUIRE(cluster.must({"get", "a", "--from", cluster.file}) == "1\n");
+  cluster.must({"archive", cluster.file, "--until-current", "--compare"});
+  CHECK(cluster.must({"get", "a", "--from", cluster.file}) == "2\n");
 }
 
 TEST_CASE("archive: a kept file of format 1 reads as it did, rebuilds a cluster, and goes on") {
