@@ -13,6 +13,7 @@
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/literal_words.hpp"
 #include "tools/cli/owners.hpp"
+#include "tools/cli/progress.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/commands/archive_commands.hpp"
 #include "tools/state/archive/archive_writer.hpp"
@@ -43,11 +44,11 @@ public:
 
   void run() {
     // First, because a full disk may have ended the last run.
-    while (file_.prune()) {
-      commit();
-      loop_.pause({});
+    {
+      progress_reporter progress;
+      progress.step("pruning");
+      prune_until(paxtor::time_point::max());
     }
-    commit();
     const session::follow_request rows{{.key = std::string{registry::all_rows_key}},
                                        args_.compare ? session::feed_cursor{} : file_.cursor()};
     const auto on_page = [this](const session::followed& news, paxtor::duration waited) {
@@ -71,6 +72,14 @@ private:
   void commit() {
     file_.commit();
     committed_at_ = actors::boot_now();
+  }
+
+  void prune_until(paxtor::time_point deadline) {
+    while (file_.prune() && actors::boot_now() < deadline) {
+      commit();
+      loop_.pause({});
+    }
+    commit();
   }
 
   void take(const session::followed& news, bool is_fresh) {
@@ -112,8 +121,8 @@ private:
 
   void on_current(const registry::row_page& rows, wall_time received) {
     file_.add_moment(rows, received);
-    file_.prune();
-    commit();
+    // A backlog must not delay the next moment so long that a gap forms.
+    prune_until(actors::boot_now() + commit_interval);
     has_moment_ = true;
     rows_since_moment_ = 0;
     report_lag_at_ = committed_at_ + lag_interval;

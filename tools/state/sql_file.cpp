@@ -10,6 +10,7 @@
 #include <sqlite3.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 namespace paxtor::tools {
@@ -218,6 +219,10 @@ sql_file::~sql_file() {
   if (side_files_.empty() || !missing_file().empty())
     return;
   sqlite3_exec(db_.get(), "ROLLBACK", nullptr, nullptr, nullptr);
+  if (free_bytes() < reserved_log_bytes_) {
+    sqlite3_db_config(db_.get(), SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, nullptr);
+    return;
+  }
   keep_side_files(false);
   sqlite3_exec(db_.get(), "PRAGMA journal_mode = DELETE", nullptr, nullptr, nullptr);
   keep_side_files(true);
@@ -241,6 +246,31 @@ void sql_file::begin_wal_mode() {
     if (struct stat about{}; ::lstat(path.c_str(), &about) == 0)
       side_files_.push_back({path, about.st_ino});
   keep_readable();
+}
+
+void sql_file::allocate_pages() {
+  const off_t size =
+    std::stoll(run("PRAGMA page_count").at(0)) * std::stoll(run("PRAGMA page_size").at(0));
+  // A file system that cannot allocate ahead is no reason to stop.
+  if (struct stat about{};
+      ::fstat(lock_.fd(), &about) == 0 && size > about.st_size
+      && ::fallocate(lock_.fd(), FALLOC_FL_KEEP_SIZE, about.st_size, size - about.st_size) != 0
+      && (errno == ENOSPC || errno == EDQUOT))
+    throw sql_file_failure(kind_, path_, SQLITE_FULL, sqlite3_errstr(SQLITE_FULL));
+}
+
+void sql_file::reserve_log(std::size_t bytes) {
+  reserved_log_bytes_ = bytes;
+  run("PRAGMA wal_checkpoint(TRUNCATE)");
+  // SQLite has no lock on this file, so closing it drops none.
+  const net::channel log{
+    ::open(side_paths_of(db_.get()).front().c_str(), O_WRONLY | O_CLOEXEC | O_NOFOLLOW)};
+  (void)::fallocate(log.fd(), FALLOC_FL_KEEP_SIZE, 0, static_cast<off_t>(bytes));
+}
+
+std::uint64_t sql_file::free_bytes() const {
+  struct statvfs disk {};
+  return ::fstatvfs(lock_.fd(), &disk) == 0 ? std::uint64_t{disk.f_bavail} * disk.f_frsize : 0;
 }
 
 bool sql_file::must_repeat(int code) const {

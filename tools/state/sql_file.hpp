@@ -58,7 +58,7 @@ public:
   sql_file(std::string path, sql_file_kind kind);
   /// Drops an open transaction. Unless another program has the file open, it also ends WAL mode:
   /// the last connection to close removes the -wal and -shm, and a user who may only read cannot
-  /// make them again.
+  /// make them again. On a full disk, a reserved log stays for the next writer.
   ~sql_file();
   sql_file(const sql_file&) = delete;
   sql_file& operator=(const sql_file&) = delete;
@@ -77,6 +77,15 @@ public:
   /// nobody would see the commit. Gives these two the file's group and mode, which SQLite does only
   /// in part. REQUIRES: `begin_wal_mode`.
   void keep_readable() const;
+
+  /// Call it before a commit. It allocates the room that the file will need for the transaction.
+  /// Otherwise a full disk could leave a log that no checkpoint can empty.
+  void allocate_pages();
+  /// Empties the log unless a reader needs it, and allocates `bytes` for it. So a transaction of
+  /// that size finds room on a full disk. REQUIRES: `begin_wal_mode`, and no open transaction.
+  void reserve_log(std::size_t bytes);
+  /// Of the file's disk.
+  [[nodiscard]] std::uint64_t free_bytes() const;
 
   [[nodiscard]] const std::string& path() const { return path_; }
 
@@ -108,6 +117,7 @@ private:
   std::unique_ptr<sqlite3, closer> db_;
   /// The -wal and -shm, in WAL mode.
   std::vector<side_file> side_files_;
+  std::size_t reserved_log_bytes_ = 0;
   std::map<const char*, std::unique_ptr<sqlite3_stmt, closer>> statements_;
 };
 

@@ -1,9 +1,15 @@
 // The archive's file and its times, with voters that are pure classes and a clock that tests set.
 
+#include <filesystem>
+#include <fstream>
+#include <future>
 #include <map>
 #include <optional>
 #include <string>
 #include <vector>
+
+#include <sched.h>
+#include <sys/mount.h>
 
 #include "test/system/cluster/sql_reader.hpp"
 #include "test/system/cluster/support.hpp"
@@ -97,7 +103,7 @@ struct archived_world {
   }
 
   const scratch files;
-  const std::string file = files.file("past");
+  std::string file = files.file("past");
   milliseconds keep;
   std::optional<row_feed_world> cluster;
   paxtor::cluster_id id{1};
@@ -175,6 +181,48 @@ TEST_CASE("archive: pruning removes erased data, but a jump of the clock prunes 
     w.add_moment();
   CHECK(w.check_moments() == 1);
   CHECK_FALSE(contains(w.files.read("past"), "secret"));
+}
+
+TEST_CASE("archive: it prunes on a full disk, however much one moment has") {
+  archived_world w;
+  const auto disk = w.files.file("disk");
+  std::filesystem::create_directory(disk);
+  w.writer.reset();
+  const auto fill_and_prune = [&] {
+    w.file = disk + "/past";
+    w.restart();
+    const auto fill = [&w] {
+      for (char letter = 'a'; letter <= 'z'; ++letter) {
+        for (int key = 0; key < 12; ++key)
+          w.cluster->save_parts(std::to_string(key), {{"value", std::string(500'000, letter)}});
+        w.add_moment(5s);
+      }
+    };
+    CHECK_THROWS_AS(fill(), failure);
+    w.writer.reset();
+    // Its service starts it again, and another program takes the rest of the disk.
+    w.restart();
+    std::ofstream{disk + "/other"} << std::string(30 << 20, 'x');
+    w.keep = 1s;
+    w.restart();
+    int steps = 1;
+    for (; w.writer->prune(); ++steps)
+      w.writer->commit();
+    w.writer->commit();
+    CHECK(steps > 5);
+    CHECK(w.check_moments() == 2);
+  };
+  // The mount is private to this thread, and ends with it.
+  const auto on_small_disk = [&] {
+    if (::unshare(CLONE_NEWNS) != 0
+        || ::mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) != 0
+        || ::mount("none", disk.c_str(), "tmpfs", 0, "size=44m") != 0)
+      return false;
+    fill_and_prune();
+    return true;
+  };
+  if (!std::async(std::launch::async, on_small_disk).get())
+    MESSAGE("skipped: no small disk can be mounted here");
 }
 
 TEST_CASE("archive: a typed time gives the moment before it, or names the nearest ones") {

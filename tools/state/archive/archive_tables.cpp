@@ -344,14 +344,38 @@ std::vector<archived_part> archive_tables::past_parts_at(const std::string& owne
 
 // -- pruning --------------------------------------------------------------------------------------
 
-void archive_tables::drop_before(const archive_moment& oldest) {
+bool archive_tables::drop_before(const archive_moment& oldest, std::uint64_t max_bytes) {
+  constexpr std::uint64_t page_bytes = 4096;
   summary.first_moment = oldest.number;
   db_.run("DELETE FROM moments WHERE number < ?", {sql_integer(oldest.number)});
-  db_.run("DELETE FROM past_states WHERE id <= ?", {sql_integer(oldest.past_states)});
-  db_.run("DELETE FROM past_parts WHERE id <= ?", {sql_integer(oldest.past_parts)});
+  // Deleted bytes are overwritten, so all of them pass through the log.
+  std::uint64_t bytes = 0;
+  const auto last_id = [&](const char* sql, std::uint64_t upto, std::uint64_t overhead) {
+    std::uint64_t id = 0;
+    db_.for_each_row(sql, std::array{sql_integer(upto)}, [&](std::span<const sql_value> columns) {
+      if (bytes >= max_bytes)
+        return false;
+      checked_row row{columns};
+      id = row.number();
+      bytes += row.number() + overhead;
+      return true;
+    });
+    return sql_integer(id);
+  };
+  db_.run("DELETE FROM past_states WHERE id <= ?",
+          {last_id("SELECT id, length(key) + length(head) + length(parts) FROM past_states "
+                   "WHERE id <= ? ORDER BY id",
+                   oldest.past_states, archive_row_overhead)});
+  // Each of these may change another page of the index.
+  db_.run("DELETE FROM past_parts WHERE id <= ?",
+          {last_id("SELECT id, 2 * length(owner) + length(name) + length(bytes) FROM past_parts "
+                   "WHERE id <= ? ORDER BY id",
+                   oldest.past_parts, page_bytes)});
   while (const auto erased =
            select_state("SELECT * FROM states WHERE head = x'' AND since BETWEEN 1 AND ?",
                         sql_integer(oldest.number))) {
+    if (bytes >= max_bytes)
+      break;
     const std::string_view key{erased->key};
     auto previous = select_state("SELECT * FROM states WHERE key < ? ORDER BY key DESC", key);
     if (!erased->erased() || !previous || previous->next_key != key)
@@ -360,7 +384,9 @@ void archive_tables::drop_before(const archive_moment& oldest) {
     put_state(*previous);
     db_.run("DELETE FROM states WHERE key = ?", {key});
     summary.states_sum -= erased->checksum;
+    bytes += 2 * (page_bytes + key.size() + previous->head.size());
   }
+  return bytes >= max_bytes;
 }
 
 } // namespace paxtor::tools

@@ -114,8 +114,9 @@ public:
   [[nodiscard]] std::vector<archived_part> past_parts_at(const std::string& owner,
                                                          std::uint64_t moment);
 
-  /// Removes all that only earlier moments need.
-  void drop_before(const archive_moment& oldest);
+  /// Removes the earlier moments, and of the rows that only they needed as many as take about
+  /// `max_bytes` of the log. No reader reaches the others. Returns whether some may be left.
+  [[nodiscard]] bool drop_before(const archive_moment& oldest, std::uint64_t max_bytes);
 
   [[nodiscard]] failure damage(const std::string& finding) const;
 

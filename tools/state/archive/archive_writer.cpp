@@ -18,8 +18,12 @@ constexpr std::array archive_settings{"PRAGMA synchronous = NORMAL",
                                       "PRAGMA journal_size_limit = 67108864",
                                       "PRAGMA cache_size = -32768", "PRAGMA secure_delete = ON"};
 
-/// One step of pruning ends with the moment that reaches this many rows.
-constexpr std::uint64_t max_pruned_rows = 100'000;
+/// One step of pruning takes an eighth of the disk's free room, within these bounds.
+constexpr std::uint64_t min_pruned_bytes = std::uint64_t{512} << 10U;
+constexpr std::uint64_t max_pruned_bytes = std::uint64_t{16} << 20U;
+constexpr std::uint64_t max_pruned_moments = 4096;
+/// Room for the smallest step, which may end with a row of 1 MiB.
+constexpr std::size_t archive_log_reserve = std::size_t{4} << 20U;
 
 } // namespace
 
@@ -36,6 +40,7 @@ archive_writer::archive_writer(std::string path, std::optional<std::chrono::mill
   db_.begin_wal_mode();
   for (const auto* setting : archive_settings)
     db_.run(setting);
+  db_.reserve_log(archive_log_reserve);
   const auto stored = session::read_cursor(tables_.summary.cursor, {});
   if (!stored)
     throw tables_.damage("its cursor cannot be read");
@@ -53,6 +58,7 @@ void archive_writer::commit() {
   tables_.summary.cursor = session::cursor_text(cursor_, {});
   tables_.save_summary();
   db_.keep_readable();
+  db_.allocate_pages();
   db_.run("COMMIT");
 }
 
@@ -186,23 +192,20 @@ void archive_writer::add_moment(const registry::row_page& page, wall_time receiv
 
 bool archive_writer::prune() {
   const auto& summary = tables_.summary;
-  if (summary.first_moment >= summary.last_moment)
+  if (summary.last_moment == 0)
     return false;
+  const auto bytes = std::clamp(db_.free_bytes() / 8, min_pruned_bytes, max_pruned_bytes);
+  // If room is short, each step writes over the log of the one before.
+  if (bytes < max_pruned_bytes && !in_transaction_)
+    db_.run("PRAGMA wal_checkpoint(RESTART)");
   begin();
-  const auto rows_upto = [](const archive_moment& moment) {
-    return moment.number + moment.past_states + moment.past_parts;
-  };
   const auto age = tables_.moment(summary.last_moment).age;
-  const auto first = tables_.moment(summary.first_moment);
-  auto oldest = first;
+  const auto limit = summary.first_moment + max_pruned_moments;
+  auto oldest = tables_.moment(summary.first_moment);
   // A moment also answers for the time until the next one.
-  while (oldest.age + max_moment_distance + summary.keep < age
-         && rows_upto(oldest) < rows_upto(first) + max_pruned_rows)
+  while (oldest.age + max_moment_distance + summary.keep < age && oldest.number < limit)
     oldest = tables_.moment(oldest.number + 1);
-  if (oldest.number == first.number)
-    return false;
-  tables_.drop_before(oldest);
-  return true;
+  return tables_.drop_before(oldest, bytes) || oldest.number == limit;
 }
 
 } // namespace paxtor::tools

@@ -33,7 +33,7 @@ public:
   /// REQUIRES: `page` was applied last, and is current. If its totals differ from the archive's,
   /// this throws, and the next writer copies all state again.
   void add_moment(const registry::row_page& page, wall_time received);
-  /// Removes some of the moments that are older than `keep`. False: there were none.
+  /// Removes some of what is older than `keep`. True: commit, and call it again.
   bool prune();
   void commit();
 
