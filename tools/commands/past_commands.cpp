@@ -17,6 +17,7 @@
 #include "tools/cli/text.hpp"
 #include "tools/commands/archive_commands.hpp"
 #include "tools/state/archive/archive_reader.hpp"
+#include "tools/state/archive/output_spool.hpp"
 #include "tools/state/difference.hpp"
 
 namespace paxtor::tools {
@@ -231,7 +232,9 @@ auto add_past_command(CLI::App& group, command_line& line, const char* name, con
     ->type_name("FILE")
     ->required();
   sub->add_flag("--json", args->json, "print JSON");
-  sub->callback([args, run, &line] { line.chosen = [args, run] { return run(*args); }; });
+  sub->callback([args, run, &line] {
+    line.chosen = [args, run] { return with_spooled_output([&] { return run(*args); }); };
+  });
   return std::pair{sub, args};
 }
 

@@ -28,6 +28,7 @@
 #include "tools/cli/text.hpp"
 #include "tools/commands/archive_commands.hpp"
 #include "tools/commands/commands.hpp"
+#include "tools/state/archive/output_spool.hpp"
 #include "tools/state/export/state_census.hpp"
 #include "tools/state/export/state_digests.hpp"
 #include "tools/state/export/state_file.hpp"
@@ -90,12 +91,23 @@ list_options filter_of(const state_args& args) {
           .values = args.values};
 }
 
+bool reads_archive(const state_args& args) {
+  return args.from
+         && (args.at || (!args.skip_damaged && is_sql_file(*args.from, sql_file_kind::archive)));
+}
+
+template <auto Command>
+int spooled_for_archive(const state_args& args, std::chrono::milliseconds patience) {
+  const auto run = [&] { return Command(args, patience); };
+  return reads_archive(args) ? with_spooled_output(run) : run();
+}
+
 state_source open_source(const state_args& args, std::chrono::milliseconds patience) {
   if (args.prefix && !is_utf8(*args.prefix))
     throw failure{"the prefix is not UTF-8", exit_usage};
   if (!args.from)
     return {args.given, patience};
-  if (args.at || (!args.skip_damaged && is_sql_file(*args.from, sql_file_kind::archive)))
+  if (reads_archive(args))
     return {*args.from, args.at.value_or("latest")};
   progress_reporter progress;
   return {*args.from, args.skip_damaged, progress};
@@ -540,8 +552,9 @@ constexpr const char* state_prefix_help =
 
 void add_state_readers(CLI::App& group, command_line& line) {
   {
-    const auto [sub, args] = add_query(
-      group, line, "get", "Print the saved value of a key; status 1 if it has none", run_state_get);
+    const auto [sub, args] =
+      add_query(group, line, "get", "Print the saved value of a key; status 1 if it has none",
+                spooled_for_archive<run_state_get>);
     add_optional_word(*sub, "KEY", args->key, typed_help)->required();
     add_optional_word(*sub, "--map", args->map,
                       "print the rows of this map instead, one on each line")
@@ -551,8 +564,9 @@ void add_state_readers(CLI::App& group, command_line& line) {
                 "Example:\n  paxtor state get alice");
   }
   {
-    const auto [sub, args] = add_query(
-      group, line, "list", "List the saved states, with their sizes and alarms", run_state_list);
+    const auto [sub, args] =
+      add_query(group, line, "list", "List the saved states, with their sizes and alarms",
+                spooled_for_archive<run_state_list>);
     add_optional_word(*sub, "PREFIX", args->prefix, state_prefix_help);
     add_optional_word(*sub, "--type", args->type, "only singletons of this type")
       ->type_name("TYPE");
@@ -570,8 +584,9 @@ void add_state_readers(CLI::App& group, command_line& line) {
     sub->footer("Example:\n  paxtor state list --largest 10");
   }
   {
-    const auto [sub, args] = add_query(
-      group, line, "export", "Write the saved states to stdout, as JSON lines", run_state_export);
+    const auto [sub, args] =
+      add_query(group, line, "export", "Write the saved states to stdout, as JSON lines",
+                spooled_for_archive<run_state_export>);
     auto* prefix = add_optional_word(*sub, "PREFIX", args->prefix, state_prefix_help);
     sub->add_option("--key", args->keys, "only this key, repeatable; status 1 if it has no state")
       ->type_name("KEY")

@@ -201,6 +201,32 @@ TEST_CASE("archive: a full disk ends the command, and keeps the moments") {
   CHECK((cluster.export_at("latest") == states_in(cluster.must({"export"}))));
 }
 
+TEST_CASE("archive: a forgotten pager does not hold it up, and still gets all its output") {
+  const archived_cluster cluster;
+  cluster.add_moment();
+  std::string lines;
+  for (int key = 0; key < 30; ++key)
+    lines += cart(key, std::string(10'000, 'x'));
+  cluster.load(lines);
+  cluster.add_moment();
+  std::map<std::string, std::unique_ptr<process>> pagers;
+  for (auto args :
+       {words{"export"}, words{"changes", "--json"}, words{"list", "--values", "--json"}}) {
+    args.insert(args.end(), {"--from", cluster.file});
+    auto& pager = pagers[states_in(cluster.must(args))];
+    pager = cluster.start(args);
+    REQUIRE(pager->read_line(in_time));
+  }
+  cluster.load(cart(29, 0));
+  cluster.add_moment();
+  // Only the last connection to close can remove the log.
+  CHECK_FALSE(std::filesystem::exists(cluster.file + "-wal"));
+  for (const auto& [expected, pager] : pagers) {
+    CHECK((pager->read_all(in_time) == expected));
+    CHECK(pager->wait(in_time) == 0);
+  }
+}
+
 TEST_CASE("archive: --compare heals one that has skipped a save") {
   const archived_cluster cluster;
   cluster.load(cart("a", 1));
