@@ -48,6 +48,8 @@ struct typed_time {
   std::chrono::milliseconds fraction{};
   /// East of UTC.
   std::optional<std::chrono::minutes> offset;
+  /// An abbreviation such as "cet". An `offset` takes precedence.
+  std::string zone_name;
 };
 
 bool scan_date(time_scanner& in, std::tm& out) {
@@ -91,6 +93,14 @@ bool scan_zone(time_scanner& in, typed_time& out) {
   return in.at_end();
 }
 
+std::tm day_in_zone_of(const typed_time& found, wall_time now) {
+  const auto seconds =
+    std::chrono::system_clock::to_time_t(now + found.offset.value_or(std::chrono::minutes{}));
+  std::tm today{};
+  (found.offset ? ::gmtime_r : ::localtime_r)(&seconds, &today);
+  return today;
+}
+
 std::optional<typed_time> scan_time(std::string_view text, wall_time now) {
   typed_time found;
   if (time_scanner in{text}; scan_date(in, found.fields)) {
@@ -101,10 +111,7 @@ std::optional<typed_time> scan_time(std::string_view text, wall_time now) {
   }
   if (time_scanner in{text}; !scan_clock(in, found) || !scan_zone(in, found))
     return std::nullopt;
-  const auto seconds =
-    std::chrono::system_clock::to_time_t(now + found.offset.value_or(std::chrono::minutes{}));
-  std::tm today{};
-  (found.offset ? ::gmtime_r : ::localtime_r)(&seconds, &today);
+  const auto today = day_in_zone_of(found, now);
   found.fields.tm_year = today.tm_year;
   found.fields.tm_mon = today.tm_mon;
   found.fields.tm_mday = today.tm_mday;
@@ -164,18 +171,182 @@ std::pair<wall_time, bool> resolve_typed_time(typed_time typed, int summer) {
   return {std::max(time, wall_time{}), typed.fields.tm_isdst > 0};
 }
 
+/// The position of a name, which may be cut to three letters. -1: it is none of them.
+int find_calendar_name(std::string_view names, std::string_view word) {
+  const auto all = split(names, ' ');
+  const auto found = std::ranges::find_if(
+    all, [word](const std::string& name) { return word == name || word == name.substr(0, 3); });
+  return found == all.end() ? -1 : static_cast<int>(found - all.begin());
+}
+
+/// Collects the words of a time in any order, since each tool has its own.
+class time_words {
+public:
+  /// False: it is no part of a time, or that part was given before.
+  bool add(std::string_view word) {
+    word.remove_suffix(word.ends_with(',') ? 1 : 0);
+    return add_number(word) || add_name(word);
+  }
+
+  [[nodiscard]] std::optional<typed_time> finish(wall_time now) {
+    auto& fields = time_.fields;
+    if (!has_clock_ || (half_day_ >= 0 && (fields.tm_hour == 0 || fields.tm_hour > 12)))
+      return std::nullopt;
+    if (half_day_ >= 0)
+      fields.tm_hour = (fields.tm_hour % 12) + (12 * half_day_);
+    const auto today = day_in_zone_of(time_, now);
+    if (year_ < 0 && month_ < 0 && day_ < 0) {
+      month_ = today.tm_mon;
+      day_ = today.tm_mday;
+    }
+    // In January, a log's December is that of the last year.
+    if (year_ < 0)
+      year_ = 1900 + today.tm_year - (month_ > today.tm_mon ? 1 : 0);
+    const auto date = std::chrono::year{year_} / (month_ + 1) / std::max(day_, 0);
+    if (!date.ok()
+        || (weekday_ >= 0 && std::cmp_not_equal(std::chrono::weekday{date}.c_encoding(), weekday_)))
+      return std::nullopt;
+    fields.tm_year = year_ - 1900;
+    fields.tm_mon = month_;
+    fields.tm_mday = day_;
+    return time_;
+  }
+
+private:
+  static bool set_once(int& part, int value) { return std::exchange(part, value) < 0; }
+
+  bool add_number(std::string_view word) {
+    std::string dashed{word};
+    std::ranges::replace(dashed, '/', '-');
+    std::tm date{};
+    if (time_scanner in{dashed}; scan_date(in, date) && in.at_end())
+      return set_once(year_, date.tm_year + 1900) && set_once(month_, date.tm_mon)
+             && set_once(day_, date.tm_mday);
+    int number = 0;
+    if (time_scanner in{word}; in.number(4, 9999, number) && in.at_end())
+      return set_once(year_, number);
+    if (time_scanner in{word}; (in.number(2, 31, number) || in.number(1, 9, number)) && in.at_end())
+      return set_once(day_, number);
+    if (time_scanner in{word}; !has_clock_ && scan_clock(in, time_))
+      return has_clock_ = scan_zone(in, time_);
+    time_scanner in{word.substr(word.size() > 3 && word.starts_with("gmt") ? 3 : 0)};
+    typed_time zone;
+    if (time_.offset || !scan_zone(in, zone))
+      return false;
+    time_.offset = zone.offset;
+    return true;
+  }
+
+  bool add_name(std::string_view word) {
+    constexpr std::string_view months = "january february march april may june july august "
+                                        "september october november december";
+    constexpr std::string_view days = "sunday monday tuesday wednesday thursday friday saturday";
+    for (const auto& [part, names] : {std::pair{&month_, months}, std::pair{&weekday_, days},
+                                      std::pair{&half_day_, std::string_view{"am pm"}}})
+      if (const auto position = find_calendar_name(names, word); position >= 0)
+        return set_once(*part, position);
+    const auto is_letter = [](char letter) { return letter >= 'a' && letter <= 'z'; };
+    return has_clock_ && word.size() >= 3 && word.size() <= 4
+           && std::ranges::all_of(word, is_letter) && std::exchange(time_.zone_name, word).empty();
+  }
+
+  typed_time time_;
+  bool has_clock_ = false;
+  /// -1: not given. Months and weekdays count from 0.
+  int year_ = -1;
+  int month_ = -1;
+  int day_ = -1;
+  int weekday_ = -1;
+  int half_day_ = -1;
+};
+
+std::optional<typed_time> scan_pasted_time(std::string text, wall_time now) {
+  if (auto iso = scan_time(text, now))
+    return iso;
+  // JavaScript explains its offset in brackets, and web servers write 31/Jan/2026:03:12:11.
+  if (text.ends_with(')') && text.find(" gmt") != std::string::npos)
+    text.resize(std::min(text.size(), text.find('(')));
+  if (text.size() > 11 && text[2] == '/' && text[6] == '/' && text[11] == ':')
+    text[2] = text[6] = text[11] = ' ';
+  time_words words;
+  for (const auto& word : split(text, ' '))
+    if (!words.add(word))
+      return std::nullopt;
+  return words.finish(now);
+}
+
+/// Seconds, or milli-, micro- or nanoseconds since 1970. From 2001 to 2286, their lengths differ.
+std::optional<wall_time> scan_unix_time(std::string_view text) {
+  text.remove_prefix(text.starts_with('@') ? 1 : 0);
+  std::string digits{text};
+  if (digits.size() > 10 && digits[10] == '.')
+    digits.erase(10, 1);
+  else if (digits.size() < 10 || digits.size() > 19 || digits.size() % 3 != 1)
+    return std::nullopt;
+  if (digits.find_first_not_of("0123456789") != std::string::npos)
+    return std::nullopt;
+  digits.resize(13, '0');
+  return wall_time{std::chrono::milliseconds{std::stoll(digits)}};
+}
+
+/// Abbreviations are not unique: IST is India, Ireland and Israel. So only the local ones count.
+std::optional<wall_time> resolve_in_named_zone(const typed_time& typed) {
+  for (const int summer : {0, 1}) {
+    auto fields = typed.fields;
+    fields.tm_isdst = summer;
+    if (std::mktime(&fields) != -1 && fields.tm_hour == typed.fields.tm_hour
+        && fields.tm_min == typed.fields.tm_min
+        && plain_time_text(fields.tm_zone) == typed.zone_name)
+      return resolve_typed_time(typed, summer).first;
+  }
+  return std::nullopt;
+}
+
+/// As in 01/02/2026 or 1.2.26.
+bool begins_with_day_and_month(std::string_view text) {
+  time_scanner in{text};
+  const auto skip_part = [&in] {
+    int number = 0;
+    return (in.number(2, 31, number) || in.number(1, 9, number))
+           && (in.skip("/") || in.skip(".") || in.skip("-"));
+  };
+  const bool has_first = skip_part();
+  return has_first && skip_part();
+}
+
 } // namespace
+
+std::string warning_about_past_time(const std::string& text) {
+  const auto unit = text.find_first_not_of("0123456789. \t\"[");
+  if (unit == std::string::npos || text[unit] != 'M' || text.find_first_of("iIsS", unit) == unit + 1
+      || !scan_time_ago(plain_time_text(text)))
+    return {};
+  return "the M in '" + shortened(text)
+         + "' is read as minutes, and not as months: write 1min or 30d";
+}
 
 result<wall_time> parse_past_time(const std::string& text, wall_time now, missing_zone zone) {
   const auto plain = plain_time_text(text);
   if (const auto ago = scan_time_ago(plain))
     return now - *ago;
-  const auto found = scan_time(plain, now);
+  if (const auto time = scan_unix_time(plain))
+    return *time;
+  const auto quoted = "'" + shortened(text) + "'";
+  const auto found = scan_pasted_time(plain, now);
+  if (!found && begins_with_day_and_month(plain))
+    return problem{quoted + " is ambiguous, because the order of day and month varies: write the "
+                   + "date as in 2026-01-31"};
   if (!found)
-    return problem{"'" + shortened(text)
-                   + "' is not a time: write a duration such as 90min, or a time such as "
+    return problem{quoted + " is not a time: write a duration such as 90min, or a time such as "
                    + (zone == missing_zone::local ? "2026-01-31, '2026-01-31 03:12' or " : "")
                    + "2026-01-31T03:12:11Z"};
+  if (!found->offset && !found->zone_name.empty()) {
+    if (const auto time =
+          zone == missing_zone::local ? resolve_in_named_zone(*found) : std::nullopt)
+      return *time;
+    return problem{quoted + " is ambiguous, because zones share their abbreviations: write an "
+                   + "offset such as +01:00"};
+  }
   if (!found->offset && zone == missing_zone::refused)
     return problem{"'" + text + "' has no time zone: write a time such as 2026-01-31T03:12:11Z"};
   // The C library finds out whether it was summer time.
@@ -183,7 +354,8 @@ result<wall_time> parse_past_time(const std::string& text, wall_time now, missin
 }
 
 result<std::vector<wall_time>> readings_of_past_time(const std::string& text, wall_time now) {
-  if (const auto typed = scan_time(plain_time_text(text), now)) {
+  if (const auto typed = scan_pasted_time(plain_time_text(text), now);
+      typed && typed->zone_name.empty()) {
     const auto [as_summer, first_is_summer] = resolve_typed_time(*typed, 1);
     const auto [as_winter, second_is_summer] = resolve_typed_time(*typed, 0);
     // Elsewhere one reading confirms itself, and the other does not.

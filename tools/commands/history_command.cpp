@@ -91,6 +91,8 @@ int run_history(const history_args& args, std::chrono::milliseconds patience) {
     const auto time = actors::parse_past_time(args.since, now(), actors::missing_zone::local);
     if (!time)
       return complain("--since: " + time.why(), exit_usage);
+    if (const auto warning = actors::warning_about_past_time(args.since); !warning.empty())
+      complain("warning: " + warning, exit_ok);
     since = *time;
   }
   if (args.operators)

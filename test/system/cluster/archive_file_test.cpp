@@ -234,10 +234,31 @@ TEST_CASE("archive: a typed time gives the moment before it, or names the neares
   w.save("4", 4s);
   w.save("5", -2s);
   w.time = midnight + 1h + 1min + 13s;
-  for (const auto* typed :
-       {"2026-10-25T00:00:12.000Z", "2026-10-25 00:00:15 UTC", "[2026-10-25t00:00:13,5z]",
-        "2026-10-24 19:00:13 -0500", "02:00:13+02:00", "61min", "1h1m", "61 Minutes ago",
-        " 1 hour  1 min ago\r\n", "moment:2"})
+  for (const auto* typed : {"2026-10-25T00:00:12.000Z",
+                            "2026-10-25 00:00:15 UTC",
+                            "[2026-10-25t00:00:13,5z]",
+                            "2026-10-24 19:00:13 -0500",
+                            "02:00:13+02:00",
+                            "61min",
+                            "1h1m",
+                            "61 Minutes ago",
+                            " 1 hour  1 min ago\r\n",
+                            "moment:2",
+                            "Sun Oct 25 00:00:13 UTC 2026",
+                            "Sun 25 Oct 2026 12:00:13 AM UTC",
+                            "Oct 25 00:00:13Z",
+                            "Sun 2026-10-25 00:00:13 UTC",
+                            "Sat, 24 Oct 2026 19:00:13 -0500",
+                            "Sun Oct 25 02:00:13 2026 +0200",
+                            "2026-10-25 05:30:13.5 +0530 IST",
+                            "[25/Oct/2026:00:00:13 +0000]",
+                            "2026/10/25 00:00:13 UTC",
+                            "October 24, 2026 7:00:13 PM -05",
+                            "Sun Oct 25 2026 02:00:13 GMT+0200 (Summer Time)",
+                            "1792886413",
+                            "@1792886413.5",
+                            "1792886413000",
+                            "1792886413000000000"})
     CHECK_MESSAGE(w.find(typed) == "2", std::string{typed});
   CHECK(w.find("00:00:11.999Z") == "1");
   CHECK(w.find("oldest") == "1");
@@ -252,8 +273,14 @@ TEST_CASE("archive: a typed time gives the moment before it, or names the neares
     {"3660", "is ambiguous"},
     {"1h1", "is not a time"},
     {"1 month ago", "is not a time"},
-    {"10/25/2026 00:00", "is not a time"},
-    {"12:00:13 AM", "is not a time"},
+    {"10/11/2026 00:00", "order of day and month"},
+    {"2026-10-25 00:00:13 XST", "abbreviations"},
+    {"Dec 31 23:00 UTC", "2025-12-31T23:00:00.000Z is too old"},
+    {"Mon Oct 25 00:00:13 UTC 2026", "is not a time"},
+    {"Oct 25 26 00:00:13 UTC", "is not a time"},
+    {"Oct 00:00:13 UTC", "is not a time"},
+    {"17928864130", "is not a time"},
+    {"13:00:13 AM", "is not a time"},
     {"", "is not a time"},
     {"moment:6", "The archive has moment:1"}};
   for (const auto& error : errors)
@@ -267,6 +294,12 @@ TEST_CASE("archive: a typed time gives the moment before it, or names the neares
   };
   CHECK(contains(in_europe("2026-10-25 02:00:13"),
                  "give moment:2 (2026-10-25T00:00:13.000Z) or 2026-10-25T01:00:13.000Z"));
+  CHECK(contains(in_europe("Oct 25 02:00:13 2026"), "summer time"));
+  CHECK(contains(in_europe("Sun Oct 25 02:00:13 CEST 2026"), "--at is moment:2"));
+  CHECK(contains(in_europe("Sun Oct 25 02:00:13 CET 2026"), "01:00:13.000Z is too new"));
+  CHECK(contains(in_europe("2026-07-01 12:00 CET"), "abbreviations"));
+  CHECK(contains(in_europe("1M"), "not as months"));
+  CHECK_FALSE(contains(in_europe("1 Min") + in_europe("1H30M") + in_europe("1m"), "months"));
   CHECK(contains(in_europe("2026-03-29 02:30"), "summer time"));
   CHECK(contains(in_europe("2026-10-25 01:30"), "2026-10-24T23:30:00.000Z is too old"));
   CHECK(contains(in_europe("2026-10-25 03:00"), "2026-10-25T02:00:00.000Z is too new"));

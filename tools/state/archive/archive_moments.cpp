@@ -124,7 +124,8 @@ result<archive_moment> moment_list::find_typed(const std::string& text, wall_tim
       return refuse("there is no " + quoted);
     return read(number);
   }
-  if (!word.empty() && word.find_first_not_of("0123456789.") == std::string_view::npos)
+  // A Unix time is too large for a duration.
+  if (word.find_first_not_of("0123456789.") == std::string_view::npos && parse_duration(word))
     return refuse(quoted + " is ambiguous: write 14:30 for a time, 90s for a duration ago, or "
                   + "moment:17 for a moment");
   const auto readings = actors::readings_of_past_time(text, now);

@@ -6,6 +6,7 @@
 
 #include <unistd.h>
 
+#include "actors/common/typed_time.hpp"
 #include "libpaxtor/registry/cells/cells.hpp"
 #include "libpaxtor/registry/key_prefix.hpp"
 
@@ -39,6 +40,8 @@ archive_reader::archive_reader(const std::string& path)
 
 archive_moment archive_reader::choose_moment(const char* flag, const std::string& text,
                                              wall_time now) const {
+  if (const auto warning = actors::warning_about_past_time(text); !warning.empty())
+    complain("warning: " + warning, exit_ok);
   const auto found = moments_.find_typed(text, now);
   if (!found)
     throw failure{flag + (": " + found.why()), exit_usage};
