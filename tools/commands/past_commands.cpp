@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iostream>
+#include <limits>
 #include <memory>
 #include <optional>
 #include <string>
@@ -13,6 +14,7 @@
 #include "libpaxtor/base/json.hpp"
 #include "tools/cli/literal_words.hpp"
 #include "tools/cli/owners.hpp"
+#include "tools/cli/progress.hpp"
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/commands/archive_commands.hpp"
@@ -34,13 +36,14 @@ struct past_args {
   std::string until = "latest";
   bool only_singletons = false;
   bool only_locks = false;
-  // changes
   std::optional<std::string> prefix;
   std::optional<std::string> type;
+  // changes
   bool only_keys = false;
   // versions
   std::optional<std::string> key;
-  std::size_t limit = 20;
+  /// 0: not given.
+  std::size_t limit = 0;
 
   [[nodiscard]] std::vector<state_kind> kinds() const {
     if (only_locks || only_singletons)
@@ -82,7 +85,16 @@ struct past_change {
               });
   }
 
-  /// These two REQUIRE that it matters.
+  /// A restored sender repeats its message, which runs twice unless this answer comes back too.
+  [[nodiscard]] bool has_changed_answers() const {
+    return std::ranges::count(difference.items, "answer", &difference_item::part) > 0;
+  }
+
+  [[nodiscard]] bool has_type(const std::optional<std::string>& type) const {
+    return !type || (before && before->type == *type) || (after && after->type == *type);
+  }
+
+  /// These two REQUIRE a difference.
   [[nodiscard]] const stored_state& state() const { return after ? *after : *before; }
   void print(bool as_json, const archive_moment* moment) const {
     const auto* change = name_of_change(difference.change);
@@ -113,14 +125,19 @@ struct past_change {
   state_difference difference;
 };
 
-int run_state_changes(const past_args& args) {
+std::string checked_past_prefix(const past_args& args) {
   if (args.prefix && !is_utf8(*args.prefix))
-    return complain("the prefix is not UTF-8", exit_usage);
+    throw failure{"the prefix is not UTF-8", exit_usage};
+  return args.prefix.value_or("");
+}
+
+int run_state_changes(const past_args& args) {
+  const auto prefix = checked_past_prefix(args);
   archive_reader archive{args.from};
   const auto range = choose_moment_range(archive, args);
-  const auto has_type = [&args](const std::optional<stored_state>& state) {
-    return !args.type || (state && state->type == *args.type);
-  };
+  // A restored backup may lack idempotency keys that have not expired.
+  const bool spans_clusters =
+    archive.moments().read(range.since).cluster != archive.moments().read(range.until).cluster;
   // They go out at the end, so that an export behind a pipe gets all of them or none.
   std::string keys;
   bool found = false;
@@ -129,7 +146,9 @@ int run_state_changes(const past_args& args) {
     if (version.since <= range.since)
       return true;
     const past_change change{archive, version, range};
-    if (!change.matters() || (!has_type(change.before) && !has_type(change.after)))
+    const bool counts = spans_clusters ? !change.difference.empty()
+                                       : change.matters() || change.has_changed_answers();
+    if (!counts || !change.has_type(args.type))
       return true;
     found = true;
     if (args.only_keys)
@@ -139,7 +158,7 @@ int run_state_changes(const past_args& args) {
     return std::cout.good();
   };
   for (const auto kind : args.kinds())
-    archive.for_each_key(kind, args.prefix.value_or(""), visit);
+    archive.for_each_key(kind, prefix, visit);
   std::cout << keys;
   flush_output();
   if (!found)
@@ -150,17 +169,27 @@ int run_state_changes(const past_args& args) {
 /// Returns how many it has printed.
 std::size_t print_key_versions(archive_reader& archive, const archived_version& newest,
                                moment_range range, const past_args& args) {
+  // In a search for damage, a limit would hide some.
+  const std::size_t usual_limit = args.key ? 20 : std::numeric_limits<std::size_t>::max();
+  const auto limit = args.limit != 0 ? args.limit : usual_limit;
+  const auto has_type_at = [&](const archived_version& version, std::uint64_t moment) {
+    const auto outline = archive.state_at(version, moment, false);
+    return outline && outline->type == *args.type;
+  };
   std::size_t printed = 0;
   for (auto version = archive.version_at(newest, range.until);
        version.since > range.since && std::cout.good();
        version = archive.version_at(version, version.since - 1)) {
+    if (args.type && !has_type_at(version, version.since)
+        && !has_type_at(version, version.since - 1))
+      continue;
     const past_change change{archive, version, {version.since - 1, version.since}};
     if (!change.matters())
       continue;
-    if (printed == args.limit) {
+    if (printed == limit) {
       flush_output();
-      mention("there are earlier versions: raise --limit, or give --until moment:"
-              + std::to_string(version.since));
+      mention("there are earlier versions of " + change.state().key
+              + ": raise --limit, or give --until moment:" + std::to_string(version.since));
       break;
     }
     const auto moment = archive.moments().read(version.since);
@@ -170,7 +199,29 @@ std::size_t print_key_versions(archive_reader& archive, const archived_version& 
   return printed;
 }
 
+int print_versions_of_keys(const past_args& args) {
+  if (!args.prefix && !args.type)
+    return complain("give a KEY, a --prefix or a --type", exit_usage);
+  const auto prefix = checked_past_prefix(args);
+  archive_reader archive{args.from};
+  const auto range = choose_moment_range(archive, args);
+  progress_reporter progress;
+  progress.step("reading the versions");
+  std::size_t printed = 0;
+  for (const auto kind : args.kinds())
+    archive.for_each_key(kind, prefix, [&](const archived_version& newest) {
+      printed += print_key_versions(archive, newest, range, args);
+      return std::cout.good();
+    });
+  flush_output();
+  if (printed == 0)
+    mention("no such key has changed between these moments");
+  return exit_ok;
+}
+
 int run_state_versions(const past_args& args) {
+  if (!args.key)
+    return print_versions_of_keys(args);
   const auto name = typed_key(*args.key).text();
   archive_reader archive{args.from};
   const auto range = choose_moment_range(archive, args);
@@ -277,12 +328,19 @@ void add_past_commands(CLI::App& state_group, command_line& line) {
     const auto [sub, args] =
       add_past_command(state_group, line, "versions",
                        "Show what each archived version of a key has changed", run_state_versions);
-    add_optional_word(*sub, "KEY", args->key, typed_help)->required();
+    auto* one_key = add_optional_word(*sub, "KEY", args->key, typed_help);
+    add_optional_word(*sub, "--prefix", args->prefix, "all keys with this prefix")
+      ->type_name("TEXT")
+      ->excludes(one_key);
+    add_optional_word(*sub, "--type", args->type, "all singletons of this type")
+      ->type_name("TYPE")
+      ->excludes(one_key);
     add_moment_range_flags(*sub, *args);
-    sub->add_option("--limit", args->limit, "only the N latest versions")
+    sub
+      ->add_option("--limit", args->limit,
+                   "only the N latest versions of each key (default: 20 with KEY, else all)")
       ->type_name("N")
-      ->check(CLI::Range(1, 100'000'000))
-      ->capture_default_str();
+      ->check(CLI::Range(1, 100'000'000));
     sub->footer("The latest comes first. The state before moment:17 is that of moment:16.\n\n"
                 "Example:\n  paxtor state versions alice --from shop.archive --since 1h");
   }

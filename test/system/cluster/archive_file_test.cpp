@@ -1,5 +1,6 @@
 // The archive's file and its times, with voters that are pure classes and a clock that tests set.
 
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <future>
@@ -11,6 +12,7 @@
 #include <sched.h>
 #include <sys/mount.h>
 
+#include "libpaxtor/base/digest.hpp"
 #include "test/system/cluster/sql_reader.hpp"
 #include "test/system/cluster/support.hpp"
 #include "test/unit/row_feed_world.hpp"
@@ -357,6 +359,37 @@ TEST_CASE("archive: a key that an import hides is read as it was before") {
   CHECK(released.status == 0);
   CHECK(contains(released.err, R"("abandoned" is left out)"));
   CHECK(ask({"export", "--key", "abandoned"}).status == 1);
+}
+
+TEST_CASE("archive: changes has all keys that an undo needs, and versions all damage") {
+  archived_world w;
+  const marked mark;
+  const auto ask = [&](words args) {
+    args.insert(args.begin(), "state");
+    args.insert(args.end(), {"--from", w.file});
+    return mark.run(args);
+  };
+  w.cluster->save_parts("payee", {{"value", "\x01"}, {"in:1", *paxtor::from_hex("93c401780000")}});
+  w.cluster->save_parts("quiet", {{"value", "\x01"}, {"once:1", "expires"}});
+  w.save("\x01");
+  w.cluster->save_parts("payee", {{"in:1", ""}});
+  w.cluster->save_parts("quiet", {{"once:1", ""}});
+  for (int version = 1; version <= 22; ++version)
+    w.save(version % 2 == 0 ? "\x01" : "\x02");
+  CHECK(ask({"changes", "--only-keys"}).out == "\"payee\"\n");
+  const auto count = [&](words args) {
+    args.insert(args.begin(), {"versions", "--json"});
+    return std::ranges::count(ask(args).out, '\n');
+  };
+  CHECK(count({"a"}) == 20);
+  CHECK(count({"--type", "job"}) == 22);
+  CHECK(count({"--prefix", "", "--limit", "3"}) == 3);
+  CHECK(count({"--type", "job", "--prefix", "b"}) == 0);
+  CHECK(count({"--type", "other"}) == 0);
+  CHECK(ask({"versions"}).status == 64);
+  w.id = w.id.next();
+  w.add_moment();
+  CHECK(ask({"changes", "--only-keys"}).out == "\"payee\"\n\"quiet\"\n");
 }
 
 TEST_CASE("archive: a damaged file is refused, and never misread") {
