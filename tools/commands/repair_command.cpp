@@ -19,6 +19,7 @@
 #include "tools/state/export/state_source.hpp"
 #include "tools/state/import/filter_process.hpp"
 #include "tools/state/import/repair_save.hpp"
+#include "tools/state/import/state_ends.hpp"
 #include "tools/state/import/state_holds.hpp"
 #include "tools/state/import/state_preview.hpp"
 #include "tools/state/import/state_reader.hpp"
@@ -154,7 +155,8 @@ int run_state_repair(const repair_args& args, std::chrono::milliseconds patience
                   exit_usage);
   change_preview preview{now(), true};
   if (!difference.empty()) {
-    preview.add(&before, after);
+    message_ends ends{&source, nullptr, false};
+    preview.add(&before, after, ends.replacement_for({}, true));
     preview.print_warnings();
     if (!args.dry_run)
       save_repair(source, before, *command);

@@ -362,6 +362,7 @@ std::vector<key> keys_to_export(const state_args& args) {
 int export_named_keys(const state_args& args, std::chrono::milliseconds patience) {
   const auto names = keys_to_export(args);
   auto source = open_source(args, patience);
+  const auto first_line = first_export_line(source.time_of_moment(), !args.from);
   digest_writer digests;
   for (const auto& name : names) {
     std::vector<stored_state> states;
@@ -385,7 +386,7 @@ int export_named_keys(const state_args& args, std::chrono::milliseconds patience
                         "--lock, also to the command that lists the keys",
                     exit_usage};
     if (&name == &names.front())
-      std::cout << first_export_line(source.time_of_moment()) << '\n';
+      std::cout << first_line << '\n';
     for (const auto& state : states)
       print_export(source, state, digests);
   }
@@ -405,7 +406,7 @@ int run_state_export(const state_args& args, std::chrono::milliseconds patience)
   std::uint64_t done = 0;
   progress_reporter progress;
   digest_writer digests;
-  std::cout << first_export_line(source.time_of_moment()) << '\n';
+  std::cout << first_export_line(source.time_of_moment(), !args.from) << '\n';
   const auto take = [&](const std::vector<stored_state>& page) {
     for (const auto& state : page) {
       print_export(source, state, digests);

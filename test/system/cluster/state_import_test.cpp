@@ -390,6 +390,34 @@ TEST_CASE("state import: it warns of what runs again or is lost, and the history
   CHECK(cluster.run({"history", "k", "--json"}).json()["orders"].size() == 2);
 }
 
+TEST_CASE("state import: a warning names the receiver that does not go back with its sender") {
+  const import_cluster cluster;
+  const auto content = paxtor::session::content_of_message(
+    {.receiver = R"("bob")", .spec = paxtor::blob{"spec"}, .queued_ms = 1000, .id = "m"});
+  const auto alice = bank_line("alice", 70, far_alarm)
+                     + R"({"kind":"message","key":"alice","to":"bob","answered":false,)"
+                     + R"("queued":"1970-01-01T00:00:01.000Z","bytes":")"
+                     + paxtor::to_hex(content.view()) + "\"}\n";
+  const auto bob = bank_line("bob", 0, R"(,"at":"2026-01-02T00:00:00.000Z")");
+  const auto exported = [](const std::string& day, const std::string& lines,
+                           const std::string& more = "") {
+    return R"({"begin":"paxtor-state","format":1,"at":"2026-01-)" + day + R"(T00:00:00.000Z")"
+           + more + "}\n" + lines + R"({"end":"paxtor-state"})";
+  };
+  const auto warnings = [&](const std::string& text, const std::string& flag = "--overwrite") {
+    return cluster.import(text, {flag, "--dry-run"}).json().at("warnings").dump();
+  };
+  CHECK(warnings(alice) == "[]");
+  REQUIRE(cluster.import(bank_line("bob", 30)).status == 0);
+  CHECK(contains(warnings(alice), R"("missing_key":"bob")"));
+  CHECK(warnings(exported("01", alice + bob)) == "[]");
+  CHECK(contains(warnings(exported("01", alice + bob), "--skip-existing"), "keeps its state"));
+  CHECK(contains(warnings(exported("01", alice) + exported("03", bob)), "another point in time"));
+  CHECK(contains(cluster.must({"state", "export"}), R"(,"live":true)"));
+  CHECK(contains(warnings(exported("01", alice + bob, R"(,"live":true)")), "another point"));
+  CHECK(warnings(exported("03", alice + bob, R"(,"live":true)")) == "[]");
+}
+
 TEST_CASE("state import: many warnings of one risk hide no other") {
   const import_cluster cluster;
   const auto file =

@@ -17,6 +17,7 @@
 #include "tools/state/backup/part_sizer.hpp"
 #include "tools/state/difference.hpp"
 #include "tools/state/import/hold_rounds.hpp"
+#include "tools/state/import/message_risks.hpp"
 #include "tools/state/import/repair_save.hpp"
 
 namespace state_rules_test {
@@ -146,6 +147,56 @@ TEST_CASE(
   cell.schema = 1;
   cell.tag = "importing cars";
   CHECK(session::changes_of(page).at(0).tag == "importing cars");
+}
+
+TEST_CASE("state import: a message is judged by both of its ends") {
+  using enum tools::message_end::source;
+  sample_state idle{1};
+  idle.version = 50;
+  auto sending = idle;
+  sending.wake_at.emplace();
+  sending.put(
+    session::name_of_message(1),
+    {session::content_of_message({.receiver = "7", .spec = paxtor::blob{"spec"}, .id = "m"})});
+  auto answering = idle;
+  answering.parts["in:m"] = paxtor::encode(session::stored_answer{{paxtor::blob{"ok"}}, "7"});
+  tools::replacement context{40, false, {}};
+  const auto judge = [&context](const paxtor::stored_state& before, const sample_state& after,
+                                const tools::message_end& other) {
+    context.find_end = [&other](const std::string&) -> const tools::message_end& { return other; };
+    std::string text;
+    for (const auto& found : tools::message_risks(before, after, context))
+      text.append(found.risk).append(" ").append(found.missing_key);
+    return text;
+  };
+  SUBCASE("the file is older than the cluster") {
+    CHECK(judge(idle, sending, {missing, 45}) == "runs_again 7");
+    CHECK(judge(idle, sending, {missing, 45, {"m"}}) == "runs_again 7");
+    CHECK(judge(idle, sending, {missing, 0}) == "runs_again 7");
+    CHECK(judge(idle, sending, {missing}) == "runs_again 7");
+    CHECK(judge(idle, sending, {missing, 30}).empty());
+    CHECK(judge(idle, sending, {kept, 45}) == "runs_again ");
+    CHECK(judge(idle, sending, {other_moment, 45}) == "runs_again 7");
+    CHECK(judge(idle, sending, {other_moment, 45, {"m"}}).empty());
+    CHECK(judge(sending, idle, {missing, 55, {"m"}}) == "dropped 7");
+    CHECK(judge(sending, idle, {missing, 55}) == "dropped ");
+    CHECK(judge(answering, idle, {missing, 55}) == "loses_effect 7");
+  }
+  SUBCASE("it is newer") {
+    context.file_version = 60;
+    CHECK(judge({}, sending, {missing, 0}).empty());
+    CHECK(judge(idle, sending, {missing, 55}).empty());
+    CHECK(judge(sending, idle, {missing, 55}) == "dropped 7");
+    CHECK(judge(sending, idle, tools::message_end_of(missing, answering)).empty());
+    CHECK(judge(answering, idle, tools::message_end_of(missing, sending)) == "runs_again 7");
+    CHECK(judge(answering, idle, tools::message_end_of(missing, idle)).empty());
+  }
+  CHECK(judge(sending, sending, {missing}).empty());
+  CHECK(judge(idle, sending, {same_moment}).empty());
+  CHECK(judge(sending, idle, {same_moment}).empty());
+  CHECK(judge(answering, idle, {same_moment}).empty());
+  context.is_edited = true;
+  CHECK(judge(sending, idle, {same_moment}) == "dropped ");
 }
 
 TEST_CASE("state import: held singletons go on while another one needs them to end") {

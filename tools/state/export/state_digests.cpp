@@ -113,10 +113,14 @@ std::string digest_checker::file_id() const {
   return to_hex(file_digest_.substr(0, digest_bytes / 2));
 }
 
-bool digest_checker::would_lose_change(std::uint64_t number, const stored_state& in_cluster) const {
+bool digest_checker::has_digests(std::uint64_t number) const {
   const auto range = std::ranges::partition_point(
     covered_, [number](const auto& numbers) { return numbers.second < number; });
-  return is_edited_ && range != covered_.end() && range->first <= number
+  return range != covered_.end() && range->first <= number;
+}
+
+bool digest_checker::would_lose_change(std::uint64_t number, const stored_state& in_cluster) const {
+  return is_edited_ && has_digests(number)
          && !std::ranges::binary_search(exported_, short_digest(digests_of(in_cluster).content));
 }
 

@@ -43,11 +43,17 @@ public:
 
   /// Equal for files with the same states in the same order. 32 hexadecimal digits.
   [[nodiscard]] std::string file_id() const;
+  /// True if the digests prove that no state was edited. `number` counts the states from 1.
+  [[nodiscard]] bool is_as_exported(std::uint64_t number) const {
+    return !is_edited_ && has_digests(number);
+  }
   /// True if some state of the file was edited, and `in_cluster` is not what was exported under its
   /// key. `number` counts the file's states from 1. False for a state without digests.
   [[nodiscard]] bool would_lose_change(std::uint64_t number, const stored_state& in_cluster) const;
 
 private:
+  [[nodiscard]] bool has_digests(std::uint64_t number) const;
+
   std::uint64_t states_ = 0;
   std::string file_digest_;
   /// The number of the last state before the boundary, and the first digests of those behind it.

@@ -13,10 +13,13 @@
 
 namespace paxtor::tools {
 
-std::string first_export_line(std::optional<wall_time> moment) {
-  return json_line({{"begin", export_format},
-                    {"format", export_version},
-                    {"at", to_string(moment.value_or(now()))}});
+std::string first_export_line(std::optional<wall_time> moment, bool is_live) {
+  nlohmann::json line{{"begin", export_format},
+                      {"format", export_version},
+                      {"at", to_string(moment.value_or(now()))}};
+  if (is_live)
+    line["live"] = true;
+  return json_line(line);
 }
 
 std::string last_export_line(const digest_writer& digests) {

@@ -26,8 +26,10 @@ inline constexpr int export_version = 1;
   return state.parts.empty() && !has_wake_time(state);
 }
 
-/// The first line of an export. A file that has it must also have the last line.
-[[nodiscard]] std::string first_export_line(std::optional<wall_time> moment = std::nullopt);
+/// The first line of an export. A file that has it must also have the last line. `is_live`: the
+/// states may change while they are read. Then call it before the first is read.
+[[nodiscard]] std::string first_export_line(std::optional<wall_time> moment = std::nullopt,
+                                            bool is_live = false);
 [[nodiscard]] std::string last_export_line(const digest_writer& digests);
 
 /// Its line, and those of its rows, without the last line break. REQUIRES: `state` has its parts.

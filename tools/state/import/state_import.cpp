@@ -22,6 +22,7 @@
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/state/export/state_rows.hpp"
+#include "tools/state/import/state_ends.hpp"
 
 namespace paxtor::tools {
 
@@ -429,6 +430,13 @@ import_plan plan_import(state_source& cluster_state, state_spool& spool,
     plan.file_id = digests.file_id();
     plan.was_saved = counts.states > 0 && was_all_saved(cluster_state, spool, plan.file_id);
   }
+  message_ends ends{counts.states > 0 ? &cluster_state : nullptr, &spool,
+                    choice == on_difference::skip};
+  const auto show = [&](const stored_state* before, const spooled_state& wanted) {
+    const auto origin = spool.origin_of(wanted.state.kind, wanted.state.key).value();
+    const bool is_edited = !digests.is_as_exported(wanted.id);
+    preview.add(before, wanted.state, ends.replacement_for(origin, is_edited));
+  };
   blocking_keys differing;
   blocking_keys changed;
   const auto add_existing = [&](const spooled_state& wanted, const stored_state& found) {
@@ -443,7 +451,7 @@ import_plan plan_import(state_source& cluster_state, state_spool& spool,
       changed.add(wanted.state.kind, wanted.state.key);
     } else {
       ++plan.replaced;
-      preview.add(&whole, wanted.state);
+      show(&whole, wanted);
       plan_one_save(plan, spool, wanted, found);
     }
   };
@@ -452,7 +460,7 @@ import_plan plan_import(state_source& cluster_state, state_spool& spool,
     if (is_hidden_by_file(found, plan.file_id)) {
       ++plan.created;
       ++plan.hidden;
-      preview.add(nullptr, wanted.state);
+      show(nullptr, wanted);
       spool.note_hidden(wanted.id, found.version);
     } else if (plan.was_saved && !is_hidden) {
       // It was imported, and may have changed or erased itself since.
@@ -463,7 +471,7 @@ import_plan plan_import(state_source& cluster_state, state_spool& spool,
       add_existing(wanted, found);
     } else {
       ++plan.created;
-      preview.add(nullptr, wanted.state);
+      show(nullptr, wanted);
       plan_one_save(plan, spool, wanted, found);
     }
   };

@@ -5,7 +5,6 @@
 #include <set>
 #include <utility>
 
-#include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "libpaxtor/session/durable/named_alarms.hpp"
 #include "tools/cli/exit_status.hpp"
@@ -23,16 +22,6 @@ constexpr std::size_t max_preview_bytes = std::size_t{16} << 20U;
 /// These two are for each risk, so that many of one kind hide no other.
 constexpr std::size_t max_preview_warnings = 1000;
 constexpr std::size_t max_printed_warnings = 10;
-
-/// By id.
-std::map<std::string, session::outgoing_message> waiting_messages_of(const stored_state& state) {
-  std::map<std::string, session::outgoing_message> found;
-  if (state.wake_at)
-    for (const auto& [name, message] : session::messages_of(state))
-      if (message.is_waiting())
-        found.emplace(message.id, message);
-  return found;
-}
 
 /// Each as its name for people, and its time.
 std::set<std::pair<std::string, wall_time>> due_alarms_of(const stored_state& state,
@@ -53,7 +42,8 @@ std::set<std::pair<std::string, wall_time>> due_alarms_of(const stored_state& st
 
 } // namespace
 
-void change_preview::add(const stored_state* before, const stored_state& after) {
+void change_preview::add(const stored_state* before, const stored_state& after,
+                         const replacement& context) {
   if (shows_differences_)
     add_difference(before, after);
   if (after.kind != state_kind::singleton)
@@ -61,8 +51,8 @@ void change_preview::add(const stored_state* before, const stored_state& after) 
   replaces_singleton_ = replaces_singleton_ || before != nullptr;
   const stored_state none;
   const auto& replaced = before != nullptr ? *before : none;
-  check_messages(replaced, after);
-  check_answers(replaced, after);
+  for (const auto& [risk, message, text, missing_key] : message_risks(replaced, after, context))
+    warn(after, risk, message ? show_message(*message) + " " + text : text, missing_key);
   check_alarms(replaced, after);
 }
 
@@ -85,30 +75,6 @@ void change_preview::add_difference(const stored_state* before, const stored_sta
     lines_.push_back("  " + line);
 }
 
-void change_preview::check_messages(const stored_state& before, const stored_state& after) {
-  auto dropped = waiting_messages_of(before);
-  for (const auto& [id, message] : waiting_messages_of(after))
-    if (dropped.erase(id) == 0)
-      warn(after, "runs_again", show_message(message) + " comes back, and may run again");
-  for (const auto& [id, message] : dropped)
-    warn(after, "dropped", show_message(message) + " is dropped, and may never run");
-}
-
-void change_preview::check_answers(const stored_state& before, const stored_state& after) {
-  std::map<std::string, std::size_t> lost_by_sender;
-  for (const auto& [name, bytes] : before.parts)
-    if (session::stored_answer answer; name.starts_with(registry::inbox_prefix)
-                                       && !after.parts.contains(name)
-                                       && paxtor::decode(bytes, answer))
-      ++lost_by_sender[answer.sender];
-  for (const auto& [sender, count] : lost_by_sender)
-    warn(after, "loses_effect",
-         "it forgets " + std::to_string(count)
-           + (count == 1 ? " durable message" : " durable messages")
-           + (sender.empty() ? "" : " from " + registry::brief(sender))
-           + ". Each loses its effect, or runs again if its sender lacks the answer");
-}
-
 void change_preview::check_alarms(const stored_state& before, const stored_state& after) {
   const auto pending = due_alarms_of(before, now_);
   for (const auto& alarm : due_alarms_of(after, now_))
@@ -117,12 +83,16 @@ void change_preview::check_alarms(const stored_state& before, const stored_state
            alarm.first + " was due at " + to_string(alarm.second) + ", and may ring again");
 }
 
-void change_preview::warn(const stored_state& state, const char* risk, const std::string& text) {
-  if (++warnings_by_risk_[risk] > max_preview_warnings)
+void change_preview::warn(const stored_state& state, const char* risk, const std::string& text,
+                          const std::string& missing_key) {
+  if (++warnings_by_risk_[risk] > max_preview_warnings) {
     ++more_warnings_;
-  else
-    warnings_.push_back(
-      {{"key", nlohmann::json::parse(state.key)}, {"risk", risk}, {"text", shortened(text)}});
+    return;
+  }
+  warnings_.push_back(
+    {{"key", nlohmann::json::parse(state.key)}, {"risk", risk}, {"text", shortened(text)}});
+  if (!missing_key.empty())
+    warnings_.back()["missing_key"] = nlohmann::json::parse(missing_key);
 }
 
 void change_preview::print_warnings() const {

@@ -13,6 +13,8 @@
 
 #include <paxtor/reports.hpp>
 
+#include "tools/state/import/message_risks.hpp"
+
 namespace paxtor::tools {
 
 /// Collects the warnings and the differences of any number of keys, in bounded memory.
@@ -23,7 +25,9 @@ public:
       : now_(now), shows_differences_(shows_differences) {}
 
   /// `before` is null if the key has no state. REQUIRES: the states have all their parts.
-  void add(const stored_state* before, const stored_state& after);
+  void add(const stored_state* before, const stored_state& after, const replacement& context);
+  void warn(const stored_state& state, const char* risk, const std::string& text,
+            const std::string& missing_key = {});
 
   [[nodiscard]] bool replaces_singleton() const { return replaces_singleton_; }
   /// On stderr: the messages, jobs and alarms that may run again, or lose their effect.
@@ -34,10 +38,7 @@ public:
 
 private:
   void add_difference(const stored_state* before, const stored_state& after);
-  void check_messages(const stored_state& before, const stored_state& after);
-  void check_answers(const stored_state& before, const stored_state& after);
   void check_alarms(const stored_state& before, const stored_state& after);
-  void warn(const stored_state& state, const char* risk, const std::string& text);
 
   wall_time now_;
   bool shows_differences_;

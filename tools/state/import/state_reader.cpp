@@ -80,7 +80,7 @@ void read_field(stored_state& state, const std::string& name, const json& field)
   } else if (name == "erased") {
     if (field != true)
       refuse_line(R"("erased" must be true, or be left out)");
-  } else if (name != "version" && name != "at") { // These two are for people.
+  } else if (name != "version" && name != "at") { // See `origin_of_line`.
     refuse_line("unknown field \"" + name + '"');
   }
 }
@@ -155,6 +155,15 @@ void check_export_version(const json& first_line) {
     refuse_line("a newer version of paxtor wrote this export: use that version");
 }
 
+/// `first_line` is that of the state's export, or an empty object.
+state_origin origin_of_line(const json& first_line, const json& line, std::size_t line_number) {
+  const auto began = text_in(first_line, "at");
+  const bool was_saved_later = first_line.contains("live") && text_in(line, "at") > began;
+  const auto version = line.value("version", json{});
+  return {was_saved_later ? "line " + std::to_string(line_number) : "at " + began,
+          version.is_number_unsigned() ? version.get<std::uint64_t>() : 0};
+}
+
 } // namespace
 
 bool read_export(std::istream& input, const std::string& name, state_spool& spool,
@@ -162,9 +171,11 @@ bool read_export(std::istream& input, const std::string& name, state_spool& spoo
   json_record_reader records{input, {max_import_line_bytes, max_import_items}};
   bool lacks_end = false;
   bool has_end = false;
+  auto first_line = json::object();
   // The state whose rows may follow, and its line. 0: there is none.
   stored_state state;
   std::size_t state_line = 0;
+  state_origin origin;
   bool state_is_wrong = false;
   bool state_is_erased = false;
   const auto end_state = [&] {
@@ -176,7 +187,7 @@ bool read_export(std::istream& input, const std::string& name, state_spool& spoo
       check_erasure(state);
     else
       complete_state(state);
-    if (const auto earlier = spool.add(state, state_line))
+    if (const auto earlier = spool.add(state, state_line, origin))
       refuse_line("the key " + state.key + " is also in line " + std::to_string(*earlier));
     state_is_wrong = false;
     state_line = 0;
@@ -190,6 +201,7 @@ bool read_export(std::istream& input, const std::string& name, state_spool& spoo
       if (lacks_end)
         refuse_line("the export before this line is truncated");
       check_export_version(line);
+      first_line = line;
       digests.on_boundary(std::nullopt);
       lacks_end = true;
     } else if (text_in(line, "end") == export_format) {
@@ -198,9 +210,11 @@ bool read_export(std::istream& input, const std::string& name, state_spool& spoo
                             : std::nullopt);
       lacks_end = false;
       has_end = true;
+      first_line.clear();
     } else {
       state = state_of_line(line);
       state_line = records.line();
+      origin = origin_of_line(first_line, line, state_line);
       state_is_erased = line.contains("erased");
     }
   };

@@ -13,6 +13,7 @@
 
 #include "libpaxtor/storage/sqlite_db.hpp"
 #include "tools/state/export/state_file.hpp"
+#include "tools/state/import/message_risks.hpp"
 
 namespace paxtor::tools {
 
@@ -36,7 +37,12 @@ public:
   state_spool();
 
   /// If it has this key already, it adds nothing, and returns the line of that state.
-  [[nodiscard]] std::optional<std::uint64_t> add(const stored_state& state, std::uint64_t line);
+  [[nodiscard]] std::optional<std::uint64_t> add(const stored_state& state, std::uint64_t line,
+                                                 const state_origin& origin);
+  /// None: it lacks this key.
+  [[nodiscard]] std::optional<state_origin> origin_of(state_kind kind, const std::string& key_text);
+  /// REQUIRES: it has this key.
+  [[nodiscard]] stored_state singleton(const std::string& key_text);
   [[nodiscard]] std::uint64_t size() const { return size_; }
   /// In the order of `add`. `visit` may call `plan_save` and `note_hidden`.
   void for_each(const visitor& visit);
