@@ -19,6 +19,7 @@
 #include "tools/state/export/state_source.hpp"
 #include "tools/state/import/filter_process.hpp"
 #include "tools/state/import/repair_save.hpp"
+#include "tools/state/import/rounding.hpp"
 #include "tools/state/import/state_ends.hpp"
 #include "tools/state/import/state_holds.hpp"
 #include "tools/state/import/state_preview.hpp"
@@ -56,17 +57,26 @@ stored_state read_for_repair(state_source& source, const key& name) {
   return repairable(source.with_all_parts(std::move(first_page)), name);
 }
 
-stored_state filtered_state(const stored_state& state, const std::vector<std::string>& filter,
-                            std::chrono::milliseconds timeout) {
+stored_state filtered_state(const stored_state& state, const repair_args& args,
+                            std::chrono::milliseconds timeout, change_preview& preview) {
   digest_writer written;
   written.add(state);
   const auto input =
     first_export_line() + '\n' + export_line(state) + '\n' + last_export_line(written) + '\n';
   std::istringstream output;
   try {
-    output.str(run_filter(filter, input, timeout));
+    output.str(run_filter(*args.filter, input, timeout));
   } catch (const failure& error) {
     refuse_repair(error.what(), error.status);
+  }
+  // Before the lines are read, because rounded keys may collide.
+  if (const auto rounded = find_rounded(
+        input, output.view(), {has_rounded_probe(output.view()), join_text(*args.filter, " ")})) {
+    if (rounded->is_likely && !args.force)
+      refuse_repair("the filter seems to have rounded " + rounded->text + ": " + rounding_advice
+                      + ". Add --force only if you mean all large numbers that it writes",
+                    exit_usage);
+    preview.warn(state, "rounded", "the filter may have rounded " + rounded->text);
   }
   state_spool spool;
   digest_checker digests;
@@ -80,6 +90,7 @@ stored_state filtered_state(const stored_state& state, const std::vector<std::st
                   exit_usage);
   stored_state filtered;
   spool.for_each([&filtered](spooled_state only) { filtered = std::move(only.state); });
+  restore_number_forms(state, filtered);
   return filtered;
 }
 
@@ -143,17 +154,12 @@ int run_state_repair(const repair_args& args, std::chrono::milliseconds patience
   if (!args.dry_run)
     holds.take({hold_for(repairable(source.get(state_kind::singleton, name), name))}, not_repaired);
   const auto before = read_for_repair(source, name);
-  const auto after = filtered_state(before, filter, *timeout);
+  change_preview preview{now(), true};
+  const auto after = filtered_state(before, args, *timeout, preview);
   const auto command = repair_save(before, after);
   if (!command)
     refuse_repair(command.why(), exit_usage);
   const auto difference = difference_of(&before, &after);
-  if (const auto* rounded = find_rounded(difference); rounded != nullptr && !args.force)
-    refuse_repair("the filter seems to have rounded " + json_line(*rounded->before) + " to "
-                    + json_line(*rounded->after)
-                    + ": use one that keeps large integers, or add --force",
-                  exit_usage);
-  change_preview preview{now(), true};
   if (!difference.empty()) {
     message_ends ends{&source, nullptr, false};
     preview.add(&before, after, ends.replacement_for({}, true));

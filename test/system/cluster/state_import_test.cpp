@@ -558,6 +558,35 @@ TEST_CASE("state repair: the key goes on unchanged after a bad filter") {
   CHECK(cluster.run({"state", "repair", "other", "--", "cat"}).status == 1);
 }
 
+TEST_CASE("state repair: it refuses a rounded key of a row, and an import warns of one") {
+  const import_cluster cluster;
+  const std::string id = "1790000000000000001";
+  const std::string even = "1790000000000000000";
+  REQUIRE(
+    cluster.import(edited(bank_line("k", 7), "7", "7.0") + edited(row_line("k", 7), "7", id)).status
+    == 0);
+  const auto repair = [&](const std::string& script, const std::string& flag = "--json") {
+    return cluster.run({"state", "repair", "k", "--filter-timeout=60s", flag, "--", "sed", script});
+  };
+  const auto rounding = "s/" + id + "/" + even + "/";
+  CHECK(contains(repair(rounding).err, "rounded " + id + " to " + even + ": use a tool"));
+  CHECK(repair(R"(s/"value":7.0/"value":7/)").json()["changed"] == false);
+
+  const auto warns = [&](const std::string& text) {
+    return contains(cluster.import(text, {"--overwrite", "--dry-run"}).json().at("warnings").dump(),
+                    "rounded");
+  };
+  const auto exact = cluster.must({"state", "export"});
+  const auto rounded = edited(exact, id, even);
+  CHECK(warns(rounded));
+  CHECK(repair(rounding, "--force").status == 0);
+  CHECK_FALSE(warns(exact));
+  // Without a state to compare with, only the first line tells.
+  cluster.must({"state", "erase", "k"});
+  CHECK_FALSE(warns(rounded));
+  CHECK(warns(edited(rounded, "1111111111111111111", "1111111111111111200")));
+}
+
 TEST_CASE("state repair: while the filter runs") {
   const import_cluster cluster;
   REQUIRE(cluster.import(bank_line("k", 1) + answer_line("k")).status == 0);

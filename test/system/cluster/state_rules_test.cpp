@@ -19,6 +19,7 @@
 #include "tools/state/import/hold_rounds.hpp"
 #include "tools/state/import/message_risks.hpp"
 #include "tools/state/import/repair_save.hpp"
+#include "tools/state/import/rounding.hpp"
 
 namespace state_rules_test {
 
@@ -147,6 +148,51 @@ TEST_CASE(
   cell.schema = 1;
   cell.tag = "importing cars";
   CHECK(session::changes_of(page).at(0).tag == "importing cars");
+}
+
+TEST_CASE("state repair: a rounded number is found wherever it moves, and an exact one passes") {
+  const auto verdict = [](const std::string& before, const std::string& after,
+                          const tools::rounding_clues& clues = {}) {
+    const auto found = tools::find_rounded(before, after, clues);
+    return std::string{!found ? "exact" : found->is_likely ? "rounded" : "doubtful"};
+  };
+  const std::string id = "1790000000000000001";
+  const std::string even = "1790000000000000000";
+  for (const auto& after : {"[0," + even + "]", R"({"order-)" + even + R"(":1})",
+                            std::string{"1.79e+18"}, std::string{R"("179e+16")"}})
+    CHECK_MESSAGE(verdict("[" + id + "]", after) == "rounded", after);
+  CHECK(verdict("-1790000000000000257", "-1790000000000000256") == "rounded");
+  CHECK(verdict("1790000000000000256", "1790000000000000300") == "rounded");
+  CHECK(verdict("18446744073709551615", "18446744073709552000") == "rounded");
+  CHECK(verdict(id + "," + even, even + "," + even) == "rounded");
+  // A tool that rounds deletes a neighbour, computes, or reads a number of its command line.
+  CHECK(verdict(id + "," + even, even, {true}) == "rounded");
+  CHECK(verdict(id, "1790000000000001000", {true}) == "rounded");
+  CHECK(verdict("1", even, {true, ".id = " + id}) == "rounded");
+  CHECK(verdict(id, "1790000000000001000") == "doubtful");
+
+  CHECK(verdict(id + "," + even, even) == "exact");
+  CHECK(verdict(id + "," + even, even + "," + id + "," + even) == "exact");
+  CHECK(verdict(id, "1790000000000000002") == "exact");
+  CHECK(verdict(id, R"("a2e17b")", {true}) == "exact");
+  CHECK(verdict('"' + id + '"', '"' + id + '"', {true}) == "exact");
+  CHECK(verdict("1", "1.79e+18", {true, ".limit = " + even}) == "exact");
+  CHECK(verdict("1.2345678901234568e+18", "1234567890123456800", {true}) == "exact");
+
+  CHECK(tools::has_rounded_probe(R"({"rounding_probe": 1111111111111111200})"));
+  CHECK(tools::has_rounded_probe(R"({"rounding_probe":1.11111111111111e+18})"));
+  CHECK_FALSE(tools::has_rounded_probe(R"({"rounding_probe":1111111111111111111})"));
+  CHECK_FALSE(tools::has_rounded_probe(R"({"rounding_probe":1211111111111111111})"));
+  CHECK_FALSE(tools::has_rounded_probe(R"({"id":1111111111111111200})"));
+}
+
+TEST_CASE("state repair: another form of the same number is no change") {
+  sample_state before{nlohmann::json::parse(R"({"a":[1.0,1000000000000000000],"b":2.0,"c":4})")};
+  sample_state after{nlohmann::json::parse(R"({"a":[1,1e+18],"b":3,"c":4.0})")};
+  before.put_row(1, 5.0);
+  after.put_row(1, 5);
+  tools::restore_number_forms(before, after);
+  CHECK(difference_text(before, after) == "value /b: 2.0 -> 3\nvalue /c: 4 -> 4.0");
 }
 
 TEST_CASE("state import: a message is judged by both of its ends") {

@@ -17,6 +17,7 @@ std::string first_export_line(std::optional<wall_time> moment, bool is_live) {
   nlohmann::json line{{"begin", export_format},
                       {"format", export_version},
                       {"at", to_string(moment.value_or(now()))}};
+  line[rounding_probe_field] = rounding_probe;
   if (is_live)
     line["live"] = true;
   return json_line(line);

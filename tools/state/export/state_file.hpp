@@ -4,6 +4,7 @@
 /// The JSON lines that `paxtor state export` writes and `import` reads. docs/operate/saved-state.md
 /// describes the format.
 
+#include <cstdint>
 #include <optional>
 #include <string>
 
@@ -15,6 +16,9 @@ namespace paxtor::tools {
 
 inline constexpr const char* export_format = "paxtor-state";
 inline constexpr int export_version = 1;
+/// A field of the first line. No double holds its value, so it shows whether a tool rounds.
+inline constexpr const char* rounding_probe_field = "rounding_probe";
+inline constexpr std::uint64_t rounding_probe = 1'111'111'111'111'111'111;
 
 /// Whether the cluster acts on this state by itself, now or later.
 [[nodiscard]] inline bool has_wake_time(const stored_state& state) {

@@ -24,6 +24,8 @@ struct state_origin {
   std::string moment{};
   /// In that cluster. 0: unknown.
   std::uint64_t version = 0;
+  /// Its export has been through a tool that rounds large integers.
+  bool tool_rounds = false;
 };
 
 /// The other end of a message, as it is after the import.

@@ -1,10 +1,13 @@
 #include "tools/state/import/repair_save.hpp"
 
 #include <algorithm>
+#include <cmath>
 #include <set>
 #include <string_view>
 #include <utility>
 
+#include "libpaxtor/base/cbor.hpp"
+#include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/session/durable/message_order.hpp"
 
 namespace paxtor::tools {
@@ -36,6 +39,40 @@ result<registry::cell_parts> repaired_rows(const registry::cell& before,
     return problem{"the filter has added a message, but it can only keep or remove one"};
   (void)rows.end_turn();
   return rows.take_changes();
+}
+
+/// Returns how many numbers it has replaced.
+std::size_t copy_number_forms(const nlohmann::json& before, nlohmann::json& after) {
+  std::size_t count = 0;
+  if (before.is_object() && after.is_object()) {
+    for (auto field = after.begin(); field != after.end(); ++field)
+      if (before.contains(field.key()))
+        count += copy_number_forms(before.at(field.key()), *field);
+  } else if (before.is_array() && after.is_array()) {
+    for (std::size_t i = 0; i < std::min(before.size(), after.size()); ++i)
+      count += copy_number_forms(before[i], after[i]);
+  } else if (before.is_number() && after.is_number()
+             && before.is_number_float() != after.is_number_float()
+             && before.get<double>() == after.get<double>()
+             // No tool writes a smaller integer as a float by itself.
+             && (before.is_number_float() || std::abs(before.get<double>()) >= 1e15)) {
+    after = before;
+    count = 1;
+  }
+  return count;
+}
+
+/// Both are CBOR.
+std::string with_number_forms(std::string_view before, std::string_view after) {
+  if (before == after)
+    return std::string{after};
+  const auto old_value = decode_cbor(before);
+  const auto new_value = decode_cbor(after);
+  if (old_value && new_value)
+    if (auto value = *new_value; copy_number_forms(*old_value, value) > 0)
+      if (const auto bytes = encode_cbor(value))
+        return *bytes;
+  return std::string{after};
 }
 
 } // namespace
@@ -84,15 +121,17 @@ bool is_only_tidied(const state_difference& difference) {
   });
 }
 
-const difference_item* find_rounded(const state_difference& difference) {
-  const auto found = std::ranges::find_if(difference.items, [](const difference_item& item) {
-    if (!item.before || !item.after || !item.before->is_number_integer()
-        || !item.after->is_number())
-      return false;
-    const auto number = item.before->get<double>();
-    return std::max(number, -number) >= 0x1p53 && number == item.after->get<double>();
-  });
-  return found == difference.items.end() ? nullptr : &*found;
+void restore_number_forms(const stored_state& before, stored_state& after) {
+  const session::row_table old_rows{registry::cell_of(before).parts};
+  for (auto& [name, bytes] : after.parts) {
+    const auto* old = name.starts_with(registry::map_prefix) ? old_rows.find(name) : nullptr;
+    if (session::stored_row row; old != nullptr && paxtor::decode(bytes, row)) {
+      row.content = blob{with_number_forms(old->content.view(), row.content.view())};
+      bytes = paxtor::encode(row);
+    } else if (name == registry::value_part && before.parts.contains(name)) {
+      bytes = with_number_forms(before.parts.at(name), bytes);
+    }
+  }
 }
 
 } // namespace paxtor::tools

@@ -22,7 +22,8 @@ namespace paxtor::tools {
 /// (C19), and the save of a repair is as right afterwards.
 [[nodiscard]] bool is_only_tidied(const state_difference& difference);
 
-/// An integer that has changed only by what a double cannot hold, as after `jq` 1.6. Null: none.
-[[nodiscard]] const difference_item* find_rounded(const state_difference& difference);
+/// Tools such as `jq` write 1.0 as 1, and 1000000000000000000 as 1e+18. This gives each such number
+/// in the value and the rows of `after` the form that it has at the same place in `before`.
+void restore_number_forms(const stored_state& before, stored_state& after);
 
 } // namespace paxtor::tools

@@ -22,6 +22,7 @@
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/state/export/state_rows.hpp"
+#include "tools/state/import/rounding.hpp"
 #include "tools/state/import/state_ends.hpp"
 
 namespace paxtor::tools {
@@ -203,6 +204,16 @@ void plan_one_save(import_plan& plan, state_spool& spool, const spooled_state& w
     order = growth > 0 ? save_order::late_grows : save_order::late_shrinks;
   }
   spool.plan_save(wanted.id, found.version, order);
+}
+
+void warn_of_rounding(change_preview& preview, const stored_state* before,
+                      const stored_state& after, bool tool_rounds) {
+  const auto rounded =
+    find_rounded(before != nullptr ? export_line(*before) : "", export_line(after),
+                 {.tool_rounds = tool_rounds, .searches_strings = false});
+  if (rounded && rounded->is_likely)
+    preview.warn(after, "rounded",
+                 "a tool may have rounded " + rounded->text + ": " + rounding_advice);
 }
 
 bool fits_one_save(const stored_state& state) {
@@ -436,6 +447,8 @@ import_plan plan_import(state_source& cluster_state, state_spool& spool,
     const auto origin = spool.origin_of(wanted.state.kind, wanted.state.key).value();
     const bool is_edited = !digests.is_as_exported(wanted.id);
     preview.add(before, wanted.state, ends.replacement_for(origin, is_edited));
+    if (is_edited && (before != nullptr || origin.tool_rounds))
+      warn_of_rounding(preview, before, wanted.state, origin.tool_rounds);
   };
   blocking_keys differing;
   blocking_keys changed;

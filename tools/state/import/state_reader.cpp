@@ -22,6 +22,7 @@
 #include "tools/state/export/state_file.hpp"
 #include "tools/state/export/state_rows.hpp"
 #include "tools/state/import/json_records.hpp"
+#include "tools/state/import/rounding.hpp"
 
 namespace paxtor::tools {
 
@@ -171,6 +172,7 @@ bool read_export(std::istream& input, const std::string& name, state_spool& spoo
   json_record_reader records{input, {max_import_line_bytes, max_import_items}};
   bool lacks_end = false;
   bool has_end = false;
+  bool tool_rounds = false;
   auto first_line = json::object();
   // The state whose rows may follow, and its line. 0: there is none.
   stored_state state;
@@ -202,6 +204,7 @@ bool read_export(std::istream& input, const std::string& name, state_spool& spoo
         refuse_line("the export before this line is truncated");
       check_export_version(line);
       first_line = line;
+      tool_rounds = has_rounded_probe(json_line(line));
       digests.on_boundary(std::nullopt);
       lacks_end = true;
     } else if (text_in(line, "end") == export_format) {
@@ -215,6 +218,7 @@ bool read_export(std::istream& input, const std::string& name, state_spool& spoo
       state = state_of_line(line);
       state_line = records.line();
       origin = origin_of_line(first_line, line, state_line);
+      origin.tool_rounds = tool_rounds;
       state_is_erased = line.contains("erased");
     }
   };

@@ -56,7 +56,7 @@ state_spool::state_spool() {
   on_spool([this] {
     begin_temporary_database(db_, spool_cache_kib);
     db_.execute("CREATE TEMP TABLE states(id INTEGER PRIMARY KEY, wakes, state);"
-                "CREATE TEMP TABLE keys(kind, key, id, line, moment, version,"
+                "CREATE TEMP TABLE keys(kind, key, id, line, moment, version, rounds,"
                 " PRIMARY KEY(kind, key)) WITHOUT ROWID;"
                 "CREATE TEMP TABLE saves(id INTEGER PRIMARY KEY, replaces, save_order);"
                 "CREATE TEMP TABLE hidden(id INTEGER PRIMARY KEY, version)");
@@ -74,19 +74,19 @@ std::optional<std::uint64_t> state_spool::add(const stored_state& state, std::ui
     const auto bytes = encode_spooled(state);
     const auto wakes = has_wake_time(state) ? 1U : 0U;
     db_.use("INSERT INTO states VALUES(?, ?, ?)").bind(id).bind(wakes).bind(bytes).run();
-    auto insert = db_.use("INSERT INTO keys VALUES(?, ?, ?, ?, ?, ?)");
+    auto insert = db_.use("INSERT INTO keys VALUES(?, ?, ?, ?, ?, ?, ?)");
     insert.bind(kind).bind(state.key).bind(id).bind(line);
-    insert.bind(origin.moment).bind(origin.version).run();
+    insert.bind(origin.moment).bind(origin.version).bind(origin.tool_rounds ? 1U : 0U).run();
     return std::nullopt;
   });
 }
 
 std::optional<state_origin> state_spool::origin_of(state_kind kind, const std::string& key_text) {
   return on_spool([&]() -> std::optional<state_origin> {
-    auto row = db_.use("SELECT moment, version FROM keys WHERE kind = ? AND key = ?");
+    auto row = db_.use("SELECT moment, version, rounds FROM keys WHERE kind = ? AND key = ?");
     if (!row.bind(static_cast<std::uint64_t>(kind)).bind(key_text).step())
       return std::nullopt;
-    return state_origin{std::string{row.bytes(0)}, row.number(1)};
+    return state_origin{std::string{row.bytes(0)}, row.number(1), row.number(2) != 0};
   });
 }
 
