@@ -24,6 +24,14 @@ add_test(NAME "docs: the program of guide/workflows.md sells no seat twice"
          COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run_page.py" "${CMAKE_CURRENT_SOURCE_DIR}/seats.md"
                  $<TARGET_FILE_DIR:paxtor_program> "${PROJECT_BINARY_DIR}/examples")
 
+add_executable(paxtor-drill-bank bank/bank.cpp)
+target_link_libraries(paxtor-drill-bank PRIVATE paxtor::paxtor paxtor_options)
+paxtor_unoptimized(paxtor-drill-bank)
+set(name "docs: undo, repair and recovery leave a busy bank whole")
+add_test(NAME "${name}" COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/bank/drill.py"
+                                $<TARGET_FILE:paxtor_program> $<TARGET_FILE:paxtor-drill-bank>)
+set_tests_properties("${name}" PROPERTIES SKIP_REGULAR_EXPRESSION "^drill: skipped: ")
+
 # Debian's Python, which has the package python3-yaml.
 add_test(NAME "docs: the voters' manifest does what the manual asks"
          COMMAND /usr/bin/python3 -B "${PROJECT_SOURCE_DIR}/test/system/deploy/manifest_test.py")

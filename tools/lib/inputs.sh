@@ -10,7 +10,7 @@ hash_files() {
 commands_of_pages() {
   # shellcheck disable=SC2016 # The backquotes are Markdown's.
   git ls-files -co --exclude-standard -z -- '*.md' | sort -z |
-    { xargs -0r sed -sn '/<!-- test: run/,/^```$/p; /<!-- test: hidden/,/-->/p' 2>&1 || true; }
+    { xargs -0r sed -sn '/<!-- \(test: run\|drill:\)/,/^```$/p; /<!-- test: hidden/,/-->/p' 2>&1 || true; }
 }
 
 # fingerprint PART: its inputs as one word. Empty without git: then the part always runs.
