@@ -15,7 +15,7 @@ namespace {
 
 struct account {
   std::int64_t cents = 0;
-  std::uint64_t last_id = 0;
+  std::string last_id;
   double rate = 1.0;
 };
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(account, cents, last_id, rate)
@@ -51,7 +51,7 @@ std::int64_t carry_out(paxtor::durable<account>* self, const std::string& order)
   // A booking that runs twice shows as twice its amount.
   const auto bookings = self->map<std::uint64_t, std::int64_t>("bookings");
   bookings.put(id, bookings.get(id).value_or(0) + cents);
-  self->edit().last_id = id;
+  self->edit().last_id = std::to_string(id);
   return self->edit().cents += cents;
 }
 

@@ -108,9 +108,7 @@ class Bank:
 
     def order(self, key, text):
         """Returns the balance, or None if the cluster was lost meanwhile."""
-        headers = {"Content-Type": "application/json"}
-        if text != "close":  # Its receipt would keep the key.
-            headers["Idempotency-Key"] = os.urandom(8).hex()
+        headers = {"Content-Type": "application/json", "Idempotency-Key": os.urandom(8).hex()}
 
         def attempt():
             connection = http.client.HTTPConnection(self.address, 4880, timeout=PATIENCE)
@@ -141,10 +139,6 @@ class Bank:
     def open_gates(self):
         for gate in self.folder.glob("gate-*"):
             gate.unlink()
-
-    def close(self, key):
-        self.order(key, "close")
-        self.forget(lambda _, ends: key in ends)
 
     def forget(self, is_gone):
         for number, ends in self.possible.copy().items():
@@ -214,5 +208,5 @@ class Bank:
             own = {number: ends[key] for number, ends in found.items() if key in ends}
             require(own, f"{key} should not exist")
             require(value["cents"] == sum(own.values()), f"{key} has {value}, but has booked {sum(own.values())}")
-            require(value["last_id"] in own and repr(value["rate"]) == "1.0", f"{key} has a changed number: {value}")
+            require(int(value["last_id"]) in own and repr(value["rate"]) == "1.0", f"{key} has changed: {value}")
         self.sure, self.possible = dict(found), dict(found)

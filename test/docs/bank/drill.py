@@ -17,17 +17,18 @@ from busy_bank import TRADERS, Bank, Finding, eventually, require
 BLOCK = re.compile(r"^<!-- drill: ([^\n]+) -->\n(?:<!-- test: run -->\n)?```sh\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 PAGES = Path(__file__).resolve().parents[3] / "docs/operate"
 COMMANDS = dict(block for page in PAGES.glob("*.md") for block in BLOCK.findall(page.read_text()))
-BUSY = 77
+TIMED_OUT, BUSY = 75, 77
 
 
 def follow(bank, name, statuses=(0,), **variables):
-    """Runs a block of the manual. Like an operator, it repeats one that finds a key in use."""
+    """Runs a block of the manual. Like an operator, it repeats one that finds a key in use, or a slow filter."""
 
     def attempt():
-        result = bank.shell(COMMANDS[name], (*statuses, BUSY), **variables)
-        return result.returncode != BUSY and result
+        result = bank.shell(COMMANDS[name], (*statuses, TIMED_OUT, BUSY), **variables)
+        require(result.returncode != TIMED_OUT or "Nothing was" in result.stderr, result.stderr)
+        return result.returncode in statuses and result
 
-    return eventually(f"'{name}' finds its keys free", attempt, pause=4)
+    return eventually(f"'{name}' succeeds", attempt, pause=4)
 
 
 def require_no_false_warning(result):
@@ -50,22 +51,23 @@ def begin_payments(bank, prefix):
 
 def bad_deploy(bank, prefix):
     """Returns the moment before it, the payments that were under way then, and the damaged keys."""
-    savers = [f"{prefix}-saver-{number}" for number in range(4)]
+    savers = [f"{prefix}-saver-{number}" for number in range(5)]
     for key in savers:
         bank.book(key)
     pairs = begin_payments(bank, prefix)
     deployed = bank.moment()
     bank.open_gates()
     bank.settled(prefix)
-    healthy, erased, *skimmed = bank.random.sample(savers, len(savers))
+    healthy, closed, erased, *skimmed = bank.random.sample(savers, len(savers))
     invented = f"{prefix}-invented"
     for key in [*skimmed, *pairs, invented]:
         bank.order(key, f"skim 0 {bank.random.randint(1, 99)}")
         bank.book(healthy)
-    bank.order(erased, "close")
+    bank.order(closed, "close")  # Its idempotency keys stay.
+    bank.shell(f"paxtor state erase {erased}")
     bank.moment()
     bank.book(skimmed[0], cents=100)  # It hides the damage.
-    return deployed, pairs, {*skimmed, *pairs, invented, erased}
+    return deployed, pairs, {*skimmed, *pairs, invented, closed, erased}
 
 
 def undo(bank):
@@ -140,7 +142,8 @@ def backup(bank):
         begin_payments(bank, "nightly")
         bank.shell("paxtor snapshot save nightly.snap")
         bank.open_gates()
-        bank.close("cancelled")
+        bank.shell("paxtor state erase cancelled")
+        bank.forget(lambda _, ends: "cancelled" in ends)
         if bank.random.random() < 0.5:
             bank.settled("nightly")
         archived = lose_cluster(bank, "later")
