@@ -118,6 +118,7 @@ std::map<std::string, caf::actor> link_to_hosts(caf::scoped_actor& self, const c
 
 void cluster_activity::add(const std::string& node, const host_activity& answer) {
   hosts.push_back(node);
+  memory[node] = answer.memory;
   window_ms = std::max(window_ms, answer.window_ms);
   const auto seconds = static_cast<double>(std::max<std::uint64_t>(answer.window_ms, 1)) / 1000;
   const auto rate = [seconds](std::uint64_t count) { return static_cast<double>(count) / seconds; };

@@ -79,6 +79,8 @@ struct cluster_activity {
   std::map<std::string, type_summary> types;
   /// All that the hosts keep. The latest comes first.
   std::vector<hosted_slow_request> slow;
+  /// By the name of the host.
+  std::map<std::string, host_memory> memory;
 
   void add(const std::string& node, const host_activity& answer);
 };

@@ -110,12 +110,31 @@ std::vector<std::string> ask_key_warnings(caf::scoped_actor& self, const cluster
   return found.lines(counts, is_complete);
 }
 
-/// Only the hosts know. One that cannot be reached costs a second.
-std::vector<std::string> ask_stall_warnings(const cluster& asker, member_list nodes) {
-  constexpr std::size_t max_named = 10;
+/// A host that cannot be reached costs a second.
+cluster_activity ask_busy_hosts(const cluster& asker, member_list nodes) {
   std::erase_if(nodes.members, [](const node_report& member) { return member.singletons == 0; });
+  return gather_activity(asker, nodes);
+}
+
+std::vector<std::string> memory_warnings(const cluster_activity& activity) {
+  constexpr std::size_t max_named = 10;
+  std::vector<std::string> lines;
+  std::size_t hosts = 0;
+  for (const auto& [node, memory] : activity.memory)
+    if (memory.is_short && ++hosts <= max_named)
+      lines.push_back("memory is short on node " + node + " (" + show_size(memory.used) + " used, "
+                      + show_size(memory.room)
+                      + " free), so its longest queues refuse messages: add memory, or reduce the "
+                        "load of the busiest keys in paxtor top");
+  if (hosts > max_named)
+    lines.push_back("more nodes whose memory is short: " + std::to_string(hosts - max_named));
+  return lines;
+}
+
+std::vector<std::string> stall_warnings(const cluster_activity& activity) {
+  constexpr std::size_t max_named = 10;
   std::vector<std::pair<std::string, stalled_key>> stalls;
-  for (const auto& [name, type] : gather_activity(asker, nodes).types)
+  for (const auto& [name, type] : activity.types)
     stalls.insert(stalls.end(), type.stalled.begin(), type.stalled.end());
   std::ranges::stable_sort(stalls, &stalled_key::comes_before,
                            &std::pair<std::string, stalled_key>::second);
@@ -223,8 +242,11 @@ caf::expected<status_report> ask_status(caf::actor_system& sys, const cluster& a
           + ": while such a voter leads, anybody can make operators' calls"});
   warn(members->warnings);
   // A route must not wait for a dead host. The dashboard has these keys from /api/v1/types.
-  if (options.is_command)
-    warn(ask_stall_warnings(asker, members->nodes));
+  if (options.is_command) {
+    const auto activity = ask_busy_hosts(asker, members->nodes);
+    warn(memory_warnings(activity));
+    warn(stall_warnings(activity));
+  }
   warn(count_warnings(report.counts));
   warn(ask_hold_warnings(self, asker, report.counts, options));
   warn(restart_warnings(report.counts, members->nodes));

@@ -42,12 +42,24 @@ struct type_activity {
   void fields(auto& archive) { archive(type, durable, running, counts, busiest, stalled, slow); }
 };
 
+/// The memory of a host's process, at the moment of its answer.
+struct host_memory {
+  /// As in session::memory_reading. Both are 0 if the host does not tell them.
+  std::uint64_t used = 0;
+  std::uint64_t room = 0;
+  /// R21: its longest queues refuse messages.
+  bool is_short = false;
+
+  void fields(auto& archive) { archive(used, room, is_short); }
+};
+
 /// A host's answer to activity_atom. All its counts are those of the window.
 struct host_activity {
   std::uint64_t window_ms = 0;
   std::vector<type_activity> types{};
+  host_memory memory{};
 
-  void fields(auto& archive) { archive(window_ms, types); }
+  void fields(auto& archive) { archive(window_ms, types, memory); }
 };
 
 /// Turns totals into the counts of a sliding window. The host makes passes over its instances: it

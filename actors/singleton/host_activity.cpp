@@ -8,6 +8,8 @@
 #include "actors/singleton/host_actor.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "net/caf/runtime/actor_types.hpp"
+#include "net/telemetry/memory_gauge.hpp"
+#include "net/telemetry/process_limits.hpp"
 
 namespace paxtor::actors {
 
@@ -115,7 +117,10 @@ void host_actor::count_slice(local_actor_id first) {
 }
 
 std::string host_actor::encoded_activity() const {
-  return paxtor::encode(activity_ ? activity_->latest() : host_activity{});
+  auto answer = activity_ ? activity_->latest() : host_activity{};
+  const auto memory = net::read_memory().value_or(session::memory_reading{});
+  answer.memory = {memory.used, memory.room, net::memory_gauge::allowance().is_short()};
+  return paxtor::encode(answer);
 }
 
 } // namespace paxtor::actors
