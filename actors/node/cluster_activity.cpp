@@ -179,6 +179,7 @@ void to_json(nlohmann::json& out, const hosted_slow_request& slow) {
 void to_json(nlohmann::json& out, const cluster_activity& activity) {
   out = {{"window_seconds", static_cast<double>(activity.window_ms) / 1000},
          {"hosts", activity.hosts},
+         {"memory", nlohmann::json::array()},
          {"missing", nlohmann::json::array()},
          {"slow_requests", nlohmann::json::array()},
          {"types", nlohmann::json::array()}};
@@ -186,6 +187,12 @@ void to_json(nlohmann::json& out, const cluster_activity& activity) {
   constexpr std::size_t max_slow_listed = 500;
   for (std::size_t i = 0; i < std::min(activity.slow.size(), max_slow_listed); ++i)
     out["slow_requests"].push_back(activity.slow[i]);
+  for (const auto& [name, memory] : activity.memory)
+    if (memory.used > 0)
+      out["memory"].push_back({{"node", name},
+                               {"used_bytes", memory.used},
+                               {"free_bytes", memory.room},
+                               {"short", memory.is_short}});
   for (const auto& [name, why] : activity.missing)
     out["missing"].push_back({{"node", name}, {"why", why}});
   for (const auto& [name, type] : activity.types)

@@ -26,7 +26,7 @@ function staleOnError(...panels) {
 }
 
 // A slow answer has waited for a silent host, and has cost nothing.
-repeat(refreshTypes, 2000, staleOnError('#types', '#busiest'), 1);
+repeat(refreshTypes, 2000, staleOnError('#types', '#hosts', '#busiest'), 1);
 // It paces its reads by itself.
 repeat(refreshStates, 3000, staleOnError('#states'), 1);
 repeat(refreshWarnings, 3000);

@@ -3,6 +3,7 @@
 
 import {get} from './api.js';
 import {el, fill, find, keyLink, meter, occupy, table, typeLink} from './dom.js';
+import {showHosts} from './hosts.js';
 import {showActivity} from './nodes.js';
 import {slowTable} from './slow.js';
 import {count, duration, jsonText, measure, percent, plural} from './words.js';
@@ -298,6 +299,7 @@ export async function refreshTypes() {
   samples.push({at, types: new Map(latest.types.map(type => [type.type, type]))});
   while (samples[0].at < at - kept) samples.shift();
   showTypes();
+  showHosts(latest);
   showBusiest();
   showSlow();
   showActivity({failing: failingTypes(latest), stalled: stalledKeys(latest), running: runningByHost(latest)});

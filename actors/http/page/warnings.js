@@ -48,6 +48,7 @@ export function keyWarnings({counts, states, largest}, time) {
   return [
     about('In quarantine', counts.quarantined, given(counts.quarantined_key), 'singleton'),
     about('Not running on any host', counts.waiting_for_host, given(counts.waiting_key), 'singleton'),
+    counts.imbalance && [`${visible(counts.imbalance).replace(/^t/, 'T')}.`],
     overdue &&
       (given(counts.next_alarm_key).length === 0
         ? [`An alarm is overdue by ${overdue}.`]

@@ -452,6 +452,7 @@ test('each warning about singletons and saved state names its key', () => {
     {key: 't', stuck: 'to y', stuck_causes: ['no host']},
     {key: 'u', problem: 'no host reads schema 2'},
   ];
+  assert.deepEqual(warn({imbalance: 'the singletons are uneven'}), ['The singletons are uneven.']);
   assert.deepEqual(warn({unfinished_imports: 2}, []), [
     'The import of 2 singletons has not finished. If it has stopped, run it again.',
   ]);
@@ -567,4 +568,24 @@ test('alarms and sizes are told in words', () => {
   assert.equal(alarmText({alarm: calm.next_alarm}, now), 'due');
   assert.match(alarmText({alarm: calm.next_alarm, stopped: true}, now), /^stopped/);
   assert.deepEqual([1, 1536, 2 ** 28].map(byteSize), ['1 byte', '1.5 KiB', '256 MiB']);
+});
+
+test('the table of hosts adds up the types, and has idle hosts too', async () => {
+  const {extremes, hostLoads} = await load('hosts.js');
+  const share = (node, running, requests) => ({node, running, requests_per_second: requests});
+  const memory = {node: 'h1', used_bytes: 9, short: false};
+  const loads = hostLoads({
+    hosts: ['h1', 'h10', 'h2'],
+    types: [{hosts: [share('h1', 1, 2), share('h2', 3, 4)]}, {hosts: [share('h2', 5, 6)]}],
+    memory: [memory],
+  });
+  assert.deepEqual(loads, [
+    {node: 'h1', running: 1, requests: 2, memory},
+    {node: 'h2', running: 8, requests: 10, memory: null},
+    {node: 'h10', running: 0, requests: 0, memory: null},
+  ]);
+  assert.deepEqual(extremes(loads, 4), loads);
+  assert.deepEqual(extremes(loads, 2), [loads[1], loads[2]]);
+  memory.short = true;
+  assert.deepEqual(extremes(loads, 2), [loads[0], loads[2]]);
 });

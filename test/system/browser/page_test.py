@@ -235,6 +235,7 @@ class ServiceTest(Page):
             for row in self.browser.texts("#types tbody tr")))
         self.browser.wait_text("#types", "on 2 hosts", "prices plain")
         self.browser.wait_text("#busiest", "prices/eu")
+        self.browser.wait_text("#hosts", "MiB")
         self.browser.click("#types-orders button", "Slowest")
         wait_for("it comes first", lambda: self.browser.text("#types tbody th").startswith("invoice"))
         self.browser.click("#types th a", "invoice")
