@@ -459,6 +459,8 @@ void to_json(json& out, const cluster_counts& what) {
       out[field] = term_of(*text);
   if (!what.unreadable_type.empty())
     out["unreadable_type"] = shown(what.unreadable_type);
+  if (!what.imbalance.empty())
+    out["imbalance"] = shown(what.imbalance);
 }
 
 void to_json(json& out, const node_status& what) {

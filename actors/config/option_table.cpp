@@ -200,6 +200,9 @@ constexpr option table[] = {
   {"move_timeout", &o::move_timeout, stay::node, "TIME", defaults{"30s"},
    "kill a singleton that takes longer to end for a move or a passivation", nullptr, 100,
    in_ms(std::chrono::hours{24})},
+  {"rebalance_after", &o::rebalance_after, stay::node, "TIME", defaults{"0s"},
+   "for voters: even out the singletons when the hosts have been the same this long (0s: off)",
+   nullptr, 0, in_ms(std::chrono::hours{24})},
   {"slow_request", &o::slow_request, stay::node, "TIME", defaults{"1s"},
    "record the requests that take this long at this node's singletons (0s: off)", nullptr, 0,
    in_ms(std::chrono::hours{24})},
@@ -267,14 +270,14 @@ constexpr option table[] = {
          insecure, guardian, guardian_program, guardian_awaits, log_level, first_start, token_floor,
          drain_on_sigterm, http_hosts, handle_buffer, move_timeout, tls_crl, require_operator,
          health, min_ttl, max_ttl, state_cache, disk_reserve, log_format, http_calls, http_values,
-         alone, written_for, slow_request] = x;
+         alone, written_for, slow_request, rebalance_after] = x;
   return std::tie(cluster, name, listen, advertise, http, voters, standby, labels, capacity, ttl,
                   join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca,
                   tls_names, insecure, guardian, guardian_program, guardian_awaits, log_level,
                   first_start, token_floor, drain_on_sigterm, http_hosts, handle_buffer,
                   move_timeout, tls_crl, require_operator, health, min_ttl, max_ttl, state_cache,
                   disk_reserve, log_format, http_calls, http_values, alone, written_for,
-                  slow_request);
+                  slow_request, rebalance_after);
 }
 static_assert(
   std::tuple_size_v<decltype(members_of(std::declval<node_options&>()))> == std::size(table) + 1,

@@ -140,6 +140,7 @@ caf::error check_times(plan& out) {
   out.leases.gather_for = std::chrono::milliseconds{1};
   out.leases.min_session_ttl = out.options.min_ttl;
   out.leases.max_session_ttl = out.options.max_ttl;
+  out.leases.rebalance_after = out.options.rebalance_after;
   const auto ttl = duration_text(out.options.ttl);
   if (const auto least = out.options.min_ttl;
       least.count() != 0 && (least < session::min_ttl || least > out.options.ttl))

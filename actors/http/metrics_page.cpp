@@ -317,6 +317,9 @@ void add_log(page& to, const net::metrics& from) {
   to.show("paxtor_cluster_singletons_waiting",
           "Singletons that are always on or due for an alarm, but run nowhere",
           learner.waiting_for_host);
+  to.show("paxtor_cluster_imbalanced",
+          "On the leader: 1 while paxtor status says that the singletons are spread unevenly",
+          learner.imbalanced);
   to.count("paxtor_sessions_ended_total", "On the leader: node sessions that ended, by reason", 0);
   for (auto reason = 0; reason <= static_cast<int>(end_reason::forced); ++reason)
     to.label("reason", to_string(static_cast<end_reason>(reason))).counter.value =

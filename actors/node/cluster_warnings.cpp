@@ -148,6 +148,8 @@ std::vector<std::string> count_warnings(const cluster_counts& counts) {
   if (counts.waiting_for_host > 0)
     warnings.push_back("singletons that should run, but run nowhere: "
                        + std::to_string(counts.waiting_for_host) + "; paxtor names lists them");
+  if (!counts.imbalance.empty())
+    warnings.push_back(counts.imbalance);
   if (counts.state_bytes > counts.state_quota / 5 * 4)
     warnings.push_back("the saved state is near or at its quota: " + show_state_usage(counts)
                        + "; see paxtor state list --largest 10, and paxtor state quota");

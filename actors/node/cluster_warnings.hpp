@@ -17,7 +17,7 @@ namespace paxtor::actors {
 [[nodiscard]] std::vector<std::string> node_warnings(const member_list& nodes,
                                                      const voter_set& voters, std::uint64_t level);
 
-/// About singletons that do not run, the quota, and an overdue alarm.
+/// About singletons that do not run or are spread unevenly, the quota, and an overdue alarm.
 [[nodiscard]] std::vector<std::string> count_warnings(const cluster_counts& counts);
 
 /// One line if a restart of all voters would come near the shortest ttl of a node that has locks or

@@ -9,6 +9,7 @@
 #include <caf/scoped_actor.hpp>
 #include <caf/send.hpp>
 
+#include <paxtor/config.hpp>
 #include <paxtor/error.hpp>
 
 #include "actors/client/agent_actor.hpp"
@@ -27,6 +28,7 @@
 #include "net/caf/bytes/content_hash.hpp"
 #include "net/caf/remoting/wire_flush.hpp"
 #include "net/caf/runtime/actor_types.hpp"
+#include "net/caf/runtime/type_facts.hpp"
 #include "net/caf/runtime/version.hpp"
 #include "net/links/hello.hpp"
 #include "net/links/hub.hpp"
@@ -416,8 +418,12 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
   if (hosts_singletons_ && !durable_types(*sys_).empty()
       && setup.info.types.size() < registry::max_types_per_node)
     setup.info.types.emplace_back(registry::extended_cells_tag);
-  if (hosts_singletons_ && !durable_types(*sys_).empty()
-      && setup.info.labels.size() < registry::max_labels)
+  for (const auto& [type, options] : net::type_facts<actor_type_options>(*sys_))
+    if (hosts_singletons_ && options.rebalance)
+      setup.info.types.push_back(std::string{type}.append(registry::rebalance_tag_suffix));
+  const bool is_rebalanced = !durable_types(*sys_).empty()
+                             || std::ranges::any_of(setup.info.types, registry::is_rebalance_tag);
+  if (hosts_singletons_ && is_rebalanced && setup.info.labels.size() < registry::max_labels)
     setup.info.labels.emplace(registry::build_label, std::to_string(net::build_hash(*sys_)));
   add_interface_tags(*sys_, setup.info.types);
   guardian_ = make_guardian();

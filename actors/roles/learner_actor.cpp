@@ -254,6 +254,7 @@ void learner_actor::count() const {
   to.names.set(static_cast<std::int64_t>(all.names));
   to.quarantined.set(static_cast<std::int64_t>(all.quarantined));
   to.waiting_for_host.set(static_cast<std::int64_t>(all.waiting_for_host));
+  to.imbalanced.set(applier_->imbalance().empty() ? 0 : 1);
   to.states.set(static_cast<std::int64_t>(all.states));
   to.state_bytes.set(static_cast<std::int64_t>(all.state_bytes));
   to.states_near_limit.set(static_cast<std::int64_t>(all.states_near_limit));

@@ -336,6 +336,13 @@ struct validator {
            && (x.after.size() <= max_term_bytes || refuse(why, "`after` is no singleton's name"));
   }
 
+  bool operator()(const balance_step& x) const {
+    if (x.moves.size() > balance_step::max_moves)
+      return refuse(why, "more than 64 moves in one step");
+    return std::ranges::all_of(x.moves,
+                               [&](const auto& move) { return check_term(move.name, why); });
+  }
+
   bool operator()(const save& x) const {
     if (std::max(x.alarm_ms, x.tidy_ms) > latest_alarm_ms)
       return refuse(why, "an alarm after the year 9999");

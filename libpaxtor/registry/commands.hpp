@@ -60,8 +60,15 @@ inline constexpr const char* votes_label = "paxtor.votes";
 /// The version of Paxtor that a node runs. Nodes of 0.1.0 do not carry it.
 inline constexpr const char* version_label = "paxtor.version";
 
-/// Of a host of durable types: a hash of its program. Nodes before 0.4.0 do not carry it.
+/// Of a host of durable types, or of types with `rebalance_tag_suffix`: a hash of its program.
+/// Nodes before 0.4.0 do not carry it.
 inline constexpr const char* build_label = "paxtor.build";
+
+/// R22: a host lists a plain type once more with this suffix if the leader may move its instances.
+inline constexpr std::string_view rebalance_tag_suffix = "@paxtor.rebalance";
+[[nodiscard]] inline bool is_rebalance_tag(std::string_view type) {
+  return type.ends_with(rebalance_tag_suffix);
+}
 
 /// The secret of a certificate, in bytes. Its SHA-256 is the session's seal.
 inline constexpr std::size_t min_secret_bytes = 16;
@@ -303,6 +310,9 @@ struct start_failed {
 
 /// Its end is a log entry before any new start.
 struct singleton_exited {
+  /// Begins the `reason` if a hand-over has lost work.
+  static constexpr std::string_view loss_prefix = "its hand-over was cut short: ";
+
   origin from;
   term name;
   token grant;
@@ -623,12 +633,32 @@ struct record_order {
   void fields(auto& archive) { archive(from, key, order); }
 };
 
+/// R22: moves that the leader has chosen to even out the hosts. Only a leader proposes it. It does
+/// nothing if the hosts have changed, or another step was applied, after the entry `planned_at`.
+struct balance_step {
+  static constexpr std::size_t max_moves = 64;
+
+  struct move {
+    term name;
+    token grant;
+    session_id target;
+    void fields(auto& archive) { archive(name, grant, target); }
+  };
+
+  index planned_at;
+  std::vector<move> moves;
+
+  [[nodiscard]] static std::uint64_t level() { return balance_level; }
+  void fields(auto& archive) { archive(planned_at, moves); }
+};
+
 /// Append only: the position is the number in the log. A new command needs a new feature level.
 using command =
   std::variant<open_session, close_session, expire_session, acquire, withdraw, owner_exited,
                resolve, forget, started, start_failed, singleton_exited, put, certify_end, drain,
                reap, set_level, advance_clock, backing_off, control, rebalance, save, set_quota,
-               record_call, erase_entry, singleton_crashed, record_backup, record_order>;
+               record_call, erase_entry, singleton_crashed, record_backup, record_order,
+               balance_step>;
 
 template <class Command>
 concept has_reply = requires {

@@ -17,7 +17,8 @@ namespace paxtor::registry {
 /// - Level 3 adds image 11, the command `record_order`, the rules that keep durable messages
 ///   moving (C18), the feed of changes (D9), and reports about several singletons (R16).
 /// - Level 4 adds image 12, and the orders that hold a singleton or redefine it (C20).
-inline constexpr std::uint64_t newest_level = 4;
+/// - Level 5 adds image 13, shares by capacity, and the command `balance_step` (R22).
+inline constexpr std::uint64_t newest_level = 5;
 /// S8: from this level on, the log knows the ttl of each session.
 inline constexpr std::uint64_t own_ttl_level = 2;
 /// R12 to R14: from this level on, locks can be shared, observed and delayed.
@@ -64,6 +65,10 @@ inline constexpr std::uint64_t bundled_reports_level = 3;
 
 /// C20: from this level on, an operator can hold a singleton, and redefine it.
 inline constexpr std::uint64_t hold_level = 4;
+
+/// R22: from this level on, a host's share follows its capacity, a rebalance takes the names in the
+/// order of their hashes, and the leader can rebalance by itself.
+inline constexpr std::uint64_t balance_level = 5;
 
 /// The number of each phase is stored in images.
 enum class cluster_phase : std::uint8_t {

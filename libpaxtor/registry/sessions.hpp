@@ -78,6 +78,8 @@ struct session {
     std::uint64_t moving = 0;
     bool operator==(const tally&) const = default;
   } of_hosted;
+  /// R22: those of `hosted` that do not end, and whose type `allows_rebalance`. Only while open.
+  std::uint64_t rebalanced_load = 0;
   /// Some of `hosted`, among them all that `remembers_failures`: the end of the host judges these.
   std::set<name_it, by_name> with_failures;
   /// An operator wants it empty of singletons: it gets no new ones. Open sessions only.
@@ -149,6 +151,10 @@ public:
   /// REQUIRES: it is open.
   void drain(session& who, bool on);
 
+  /// The cluster's feature level, on which the placement depends.
+  void use_level(std::uint64_t level) { level_ = level; }
+  [[nodiscard]] std::uint64_t level() const { return level_; }
+
   /// Open sessions that are drained.
   [[nodiscard]] const std::set<session_id>& drained() const { return drained_; }
 
@@ -178,6 +184,7 @@ private:
   std::map<node_id, session_id> by_node_;     // open ones
   std::set<session_id> drained_;              // open ones
   std::deque<ended_session> ended_;           // oldest first, at most max_ended_remembered
+  std::uint64_t level_ = 0;
 };
 
 [[nodiscard]] node_end describe_end(const ended_session& x);

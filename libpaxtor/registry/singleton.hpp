@@ -27,9 +27,12 @@ enum class stop_order : std::uint8_t {
   hold,  ///< a stop after which it is `held`
 };
 
+/// Image 13 stores these numbers.
 enum class move_cause : std::uint8_t {
   drain,
-  operator_order, ///< a move or a rebalance
+  operator_order, ///< a move; below level 5 also a rebalance
+  rebalance,
+  automatic_rebalance,
 };
 
 /// An order that ends an instance so that the next one starts on another host.
@@ -157,6 +160,8 @@ struct singleton {
   host_report reported;
   /// C5: its wake time has started it, and it has not moved that time yet.
   bool woken = false;
+  /// R22: an operator has moved it to this host. That counts only while it is there.
+  session_id pinned_to;
   /// Open sessions that resolved the name and did not forget it.
   std::set<session_id> watchers;
 

@@ -153,6 +153,7 @@ struct metrics {
     gauge names;
     gauge quarantined;
     gauge waiting_for_host;
+    gauge imbalanced;
     gauge states;
     gauge state_bytes;
     gauge state_quota;

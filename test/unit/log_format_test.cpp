@@ -113,7 +113,7 @@ std::vector<answer_sample> answers() {
      "9204dc0012a13102a5636c6f636ba26e3102a3683a3103040891a26e320a96a26e30050605a762792068616e640"
      "7a26d65ce000111709781a47a6f6e65a162c3c3c3c3c309a3776879019402c0a4626f6f6dc0"},
     {cluster_counts{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, false, 12, 13, 14, 15, 16, 17, at},
-     "9205dc001c0102030405060708090a0bc20c0d0e0f1011ce00011170000000c0a0a0a0a000"},
+     "9205dc001d0102030405060708090a0bc20c0d0e0f1011ce00011170000000c0a0a0a0a000a0"},
     {voter_set{change_state::refused, "why", {voter}, {}, 1, 2, 3, "a, b"},
      "92069b02a3776879919ca26e31a3683a3102c3c3cd012c030400c0c0c090010203a4612c2062c0c0c0"},
     {drain_report{"n1", 2, 3, true, 4, 5, 6, {moving}, true, 7, {{"1", "n2", "e"}}},
@@ -205,6 +205,8 @@ std::vector<sample> samples() {
     {singleton_crashed{from, name, token{11}}, "92189393cd012cce0001117007a75b2261222c315d0b"},
     {record_backup{from}, "92199193cd012cce0001117007"},
     {record_order{from, name, "drop"}, "921a9393cd012cce0001117007a75b2261222c315da464726f70"},
+    {balance_step{paxtor::index{5}, {{name, token{11}, session_id{6}}}},
+     "921b92059193a75b2261222c315d0b06"},
     {drain{from, "n1", false}, "920d9393cd012cce0001117007a26e31c2"},
     {reap{40}, "920e9128"},
     {set_level{1, ballot{4, voter_id{5}}, true}, "920f9301920405c3"},
@@ -296,6 +298,7 @@ TEST_CASE("an answer, and an event that is kept, have the bytes that they always
   // Earlier releases send these without their last fields.
   for (const char* released :
        {"9205dc001b0102030405060708090a0bc20c0d0e0f1011ce00011170000000c0a0a0a0a0",
+        "9205dc001c0102030405060708090a0bc20c0d0e0f1011ce00011170000000c0a0a0a0a000",
         "92049ea13102a5636c6f636ba26e3102a3683a3103040891a26e320a96a26e30050605a762792068616e6407a"
         "26d65ce00011170",
         ("920193919ea26e310203a3683a31c291a5636c6f636b81a47a6f6e65a16204050607c3cd012ccd0258c39196a"

@@ -109,10 +109,12 @@ void add_rebalance_command(CLI::App& app, command_line& line) {
     ->capture_default_str();
   add_query_flags(*sub, *args);
   sub->footer(
-    R"(Moves singletons until hosts that could run the same ones differ by at most one, and
-moves them off voters where another node can host them. Each move is as in a drain, so no
-message is lost. The first move that fails stops the command with status 1. --timeout limits
-the time without progress. You can interrupt the command at any time.
+    R"(Moves singletons until each host has its share, which follows its capacity: equal hosts
+that could run the same singletons differ by at most one. It also moves them off voters
+where another node can host them. Each move is as in a drain, so no message is lost. The
+first move that fails stops the command with status 1. --timeout limits the time without
+progress. You can interrupt the command at any time. With the voters' option
+--rebalance-after, the cluster rebalances by itself.
 
 Example, after a rolling restart:
   paxtor rebalance --rate 20)");

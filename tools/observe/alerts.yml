@@ -156,6 +156,15 @@ groups:
           action: >-
             'paxtor names' shows which one, and 'paxtor why NAME' names the node. Read that node's log, mend the cause, and
             run 'paxtor singleton lift NAME'.
+      - alert: PaxtorHostsUneven
+        expr: max by (job) (paxtor_cluster_imbalanced) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Some hosts have far more than their share of the singletons.
+          action: >-
+            'paxtor status' names the hosts, and says why the cluster does not even them out by itself. Mend that cause,
+            or run 'paxtor rebalance'.
       - alert: PaxtorSingletonStalled
         expr: paxtor_type_stalled_seconds > 60
         labels: {severity: critical}

@@ -38,6 +38,9 @@ struct actor_type_options {
   /// requests, locks, streams or children. If these matter, trap the exit message, and quit when
   /// they are done. CAF 1.x does not show a stored response promise, so that needs the same.
   bool quits_when_ready = false;
+  /// Lets `node_options::rebalance_after` move instances of this type, as it moves durable ones.
+  /// An instance loses what it has only in memory when it moves.
+  bool rebalance = false;
 };
 
 namespace detail {

@@ -142,6 +142,10 @@ struct node_options {
   /// A request that takes this long on this host is logged, and shown by `paxtor top`, `paxtor why`
   /// and the dashboard. Zero: none is.
   std::chrono::milliseconds slow_request{1000};
+  /// For voters, and the same on all of them: when the hosts have been the same for this long, the
+  /// leader moves singletons until each host has its share. It moves durable singletons, and plain
+  /// ones with `actor_type_options::rebalance`. Zero: off. Needs feature level 5.
+  std::chrono::milliseconds rebalance_after{0};
 
   bool operator==(const node_options&) const = default;
 };

@@ -45,7 +45,7 @@ struct lock_options {
 enum class stop_reason : std::uint8_t {
   none,       ///< Paxtor has not asked it to end
   drain,      ///< its host is drained, and it starts again on another node
-  move,       ///< an operator moves it to another node
+  move,       ///< an operator or a rebalance moves it to another node
   restart,    ///< an operator restarts it
   stop,       ///< an operator stops it
   idle,       ///< it has been idle for its idle timeout

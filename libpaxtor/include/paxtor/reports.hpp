@@ -505,13 +505,16 @@ struct cluster_counts {
   std::string unreadable_type{};
   /// Saved singletons that cannot start, because their import is running or was interrupted.
   std::uint64_t unfinished_imports = 0;
+  /// For people: which hosts have been very uneven for a while, and what to do. Empty: none have.
+  /// Only `cluster::counts` tells it.
+  std::string imbalance{};
   bool operator==(const cluster_counts&) const = default;
   void fields(auto& archive) {
     archive(sessions, expired_with_strict_locks, locks, owners, waiters, names, entries, last_index,
             round, leader, level, granting, quarantined, waiting_for_host, states, state_bytes,
             state_quota, alarms, next_alarm, unreadable_states, states_near_limit, stuck_outboxes,
             last_backup, next_alarm_key, quarantined_key, waiting_key, unreadable_type,
-            unfinished_imports);
+            unfinished_imports, imbalance);
   }
 };
 

@@ -341,6 +341,11 @@ std::uint64_t machine::next_receipt_expiry_ms() const {
   return impl_->states.next_receipt_expiry_ms();
 }
 
+balance_view machine::balance() const {
+  const auto& singletons = impl_->singletons;
+  return {impl_->who, singletons.records(), impl_->held, singletons.round(), impl_->last};
+}
+
 std::uint64_t machine::next_wake_ms() const {
   return impl_->states.next_wake_ms();
 }

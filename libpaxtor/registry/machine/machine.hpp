@@ -29,6 +29,8 @@
 
 namespace paxtor::registry {
 
+struct balance_view;
+
 /// Questions that change nothing, each with the type of its answer.
 struct query_get {
   using reply = std::optional<stored_entry>;
@@ -337,6 +339,8 @@ public:
   [[nodiscard]] std::uint64_t next_wake_ms() const;
   /// C6: from this time on, a `reap` has receipts to erase. 0: never.
   [[nodiscard]] std::uint64_t next_receipt_expiry_ms() const;
+  /// R22: it is valid until this machine changes.
+  [[nodiscard]] balance_view balance() const;
 
   /// `silent` gives what the leader knows of each session; may be empty.
   [[nodiscard]] report ask(const query& what, const silences& silent = {}) const;

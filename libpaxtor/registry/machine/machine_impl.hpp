@@ -66,6 +66,7 @@ struct machine::impl {
   void run(index at, const reap& what, outcome& out);
   void run(index at, const advance_clock& command, outcome& out);
   void run(index at, const record_call& call, outcome& out);
+  void run(index at, const balance_step& step, outcome& out);
   void run(index at, session& from, const acquire& what, answer& reply, effect_list& out);
   void run(index at, session& from, const withdraw& what, answer& reply, effect_list& out);
   void run(index at, session& from, const owner_exited& what, answer& reply, effect_list& out);

@@ -117,7 +117,7 @@ void machine::impl::end_session(index at, session& whose, end_reason reason,
   events.because(reason, detail);
   if (whose.open) {
     events.add(event_kind::node_ended, whose);
-    singletons.judge_end(whose, reason, detail);
+    singletons.judge_end(at, whose, reason, detail);
     who.shut(whose);
     const auto hosted = whose.hosted.size();
     news.entries_erased = entries.count({whose.id, {}});
@@ -224,6 +224,12 @@ void machine::impl::run(index at, session& from, const resolve& cmd, answer& rep
   const command_context context{at, from, held.reaped_at_once(), reply, out};
   forget_if_over(singletons.reap_resolved(cmd, context));
   singletons.apply(cmd, context);
+}
+
+void machine::impl::run(index at, const balance_step& step, outcome& out) {
+  effect_list effects;
+  singletons.take_step(at, step, held, effects);
+  send(at, effects, out);
 }
 
 // -- locks ----------------------------------------------------------------------------------------

@@ -196,6 +196,7 @@ member_list machine::impl::ask(const query_members& what, const silences& silent
     member.open = x.open;
     member.types = x.types;
     std::erase_if(member.types, is_interface_tag);
+    std::erase_if(member.types, is_rebalance_tag);
     std::erase(member.types, extended_cells_tag);
     member.labels = x.labels;
     member.capacity = x.capacity;

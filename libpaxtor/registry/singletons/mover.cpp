@@ -6,6 +6,7 @@
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/registry/image.hpp"
+#include "libpaxtor/registry/singletons/host_shares.hpp"
 #include "libpaxtor/registry/singletons/placement.hpp"
 
 namespace paxtor::registry {
@@ -19,7 +20,7 @@ std::size_t settled_load(const session& host) {
   return host.load() - host.of_hosted.moving;
 }
 
-/// Where a singleton should go so that the hosts are more even. Null: it should stay.
+/// Below level 5: where a singleton should go so that the hosts are more even. Null: nowhere.
 const session* emptier_host(const sessions& among, const session& from, const host_needs& needs) {
   const session* best = nullptr;
   std::size_t peers = 1;
@@ -66,9 +67,18 @@ refusal refuse_order(const term& name, const std::string& why) {
   return {status::invalid, "the singleton " + brief(name.text()) + " " + why};
 }
 
+std::string describe_move_cause(const singleton& record) {
+  const auto* move = record.move();
+  if (move != nullptr && move->cause == move_cause::automatic_rebalance)
+    return " (automatic rebalance)";
+  return move != nullptr && move->cause == move_cause::rebalance ? " (paxtor rebalance)" : "";
+}
+
 // -- drains ---------------------------------------------------------------------------------------
 
-void mover::drain(session& host, bool on, bool retry) {
+void mover::drain(index at, session& host, bool on, bool retry) {
+  if (host.drained != on)
+    on_host_changed(at, host);
   bool repeated = host.drained;
   sessions_.drain(host, on);
   if (halted_.contains(host.id)) {
@@ -179,8 +189,11 @@ refusal mover::move_to(index at, name_it entry, const std::string& node, effect_
   if (target == nullptr)
     return {status::no_node,
             "no node named " + brief(node) + " is in the cluster; paxtor members lists them"};
-  if (target->id == (record.asked_at().valid() ? record.next_host() : record.host()))
+  const auto pin = has_rounds() ? target->id : session_id{};
+  if (target->id == (record.asked_at().valid() ? record.next_host() : record.host())) {
+    names_.pin(entry, pin);
     return {};
+  }
   if (target->id != record.host()) {
     if (target->drained)
       return refuse_order(name, "cannot move to a drained node; see paxtor drain --undo");
@@ -190,6 +203,7 @@ refusal mover::move_to(index at, name_it entry, const std::string& node, effect_
   }
   if (!names_.can_be_told(record))
     return refuse_order(name, "is not running now; try again when paxtor why says it is");
+  names_.pin(entry, pin);
   names_.move(at, entry, move_cause::operator_order, *target, out);
   return {};
 }
@@ -199,39 +213,102 @@ rebalance_report mover::balance(const registry::rebalance& order) const {
   report.next = order.after;
   report.failed = failed_moves_;
   report.last_failure = last_failed_move_;
-  for (const auto& [id, host] : sessions_.all()) {
-    report.moving += host.outgoing.size();
-    if (!host.open || host.types.empty())
-      continue;
-    report.moving += host.of_hosted.moving;
-    if (report.hosts.size() < max_hosts_reported)
+  report.moving = moves_under_way(sessions_);
+  for (const auto& [id, host] : sessions_.all())
+    if (!host.types.empty() && report.hosts.size() < max_hosts_reported)
       report.hosts.emplace(host.name, settled_load(host));
-  }
   return report;
 }
 
 rebalance_report mover::rebalance(index at, const registry::rebalance& order, std::uint64_t most,
                                   effect_list& out) {
-  const auto& all = names_.all();
-  const auto moving = balance(order).moving;
+  const auto moving = moves_under_way(sessions_);
+  host_shares shares{sessions_};
   std::uint64_t begun = 0;
   auto last = order.after;
-  auto entry = last.empty() ? all.begin() : all.upper_bound(term::from_canonical(last));
-  for (; entry != all.end() && most > 0 && moving + begun < order.max_moving; ++entry, --most) {
-    last = entry->first.text();
-    const auto* host = names_.host_of(entry->second);
-    if (!names_.can_be_told(entry->second) || host->drained)
+  if (last.empty())
+    round_.halted_by.reset();
+  auto next = next_to_rebalance(last);
+  for (; next && most > 0 && moving + begun < order.max_moving;
+       next = next_to_rebalance(last), --most) {
+    const auto& [name, record] = **next;
+    last = name.text();
+    const auto* host = names_.host_of(record);
+    if (!names_.can_be_told(record) || host->drained)
       continue;
-    if (const auto* target = emptier_host(sessions_, *host, names_.needs_of(entry))) {
-      names_.move(at, entry, move_cause::operator_order, *target, out);
-      ++begun;
+    const auto needs = names_.needs_of(*next);
+    const auto* target =
+      has_rounds() ? shares.target_for(name, *host, needs) : emptier_host(sessions_, *host, needs);
+    if (target == nullptr)
+      continue;
+    ++begun;
+    if (has_rounds()) {
+      shares.count_move(*host, *target);
+      move_in_round(at, *next, move_cause::rebalance, *target, out);
+    } else {
+      names_.move(at, *next, move_cause::operator_order, *target, out);
     }
   }
   auto report = balance(order);
   report.begun = begun;
-  report.pass_complete = entry == all.end();
+  report.pass_complete = !next;
   report.next = report.pass_complete ? std::string{} : last;
   return report;
+}
+
+std::optional<name_it> mover::next_to_rebalance(const std::string& last) const {
+  if (has_rounds()) {
+    const auto place = names_.shuffled().after(last);
+    return place != names_.shuffled().end() ? std::optional{place->entry} : std::nullopt;
+  }
+  const auto& all = names_.all();
+  const auto entry = last.empty() ? all.begin() : all.upper_bound(term::from_canonical(last));
+  return entry != all.end() ? std::optional{entry} : std::nullopt;
+}
+
+// -- the leader's moves ---------------------------------------------------------------------------
+
+void mover::take_step(index at, const balance_step& step, const locks& held, effect_list& out) {
+  if (step.planned_at < round_.changed_at || round_.halted_by)
+    return;
+  round_.changed_at = at;
+  const balance_view view{sessions_, names_, held, round_, at};
+  for (const auto& move : step.moves) {
+    const auto entry = names_.find(move.name);
+    const auto* target = sessions_.find_open(move.target);
+    if (!entry || target == nullptr || target->drained)
+      continue;
+    const auto& record = (*entry)->second;
+    if (record.grant == move.grant && record.host() != target->id && view.may_move(record)
+        && can_host(*target, names_.needs_of(*entry)))
+      move_in_round(at, *entry, move_cause::automatic_rebalance, *target, out);
+  }
+}
+
+void mover::move_in_round(index at, name_it entry, move_cause cause, const session& target,
+                          effect_list& out) {
+  round_.changed_at = at;
+  if (!round_.began_at.valid())
+    round_.began_at = at;
+  names_.move(at, entry, cause, target, out);
+}
+
+void mover::on_host_changed(index at, const session& node) {
+  if (!has_rounds() || node.types.empty())
+    return;
+  round_.changed_at = at;
+  round_.began_at = {};
+  // Otherwise each crash would repeat the failed move.
+  if (round_.halted_by && crashes_in_a_row(sessions_, node) < repeated_crashes)
+    round_.halted_by.reset();
+}
+
+void mover::on_exited(name_it entry, const std::string& reason) {
+  const auto& [name, record] = *entry;
+  const auto* move = record.move();
+  if (move != nullptr && move->cause == move_cause::automatic_rebalance
+      && reason.starts_with(singleton_exited::loss_prefix))
+    round_.halted_by = {brief(name.text()), sessions_.find(record.host())->name, reason};
 }
 
 // -- failed moves ---------------------------------------------------------------------------------
@@ -243,6 +320,9 @@ void mover::fail_move(name_it entry, const std::string& error) {
   ++failed_moves_;
   last_failed_move_ = {brief(entry->first.text()), sessions_.find(entry->second.host())->name,
                        error};
+  if (has_rounds() && !origin->drained && !entry->second.pinned_to.valid()
+      && !canary("FAILED_ROUND_GOES_ON"))
+    round_.halted_by = last_failed_move_;
   if (!origin->drained || canary("FAILED_DRAIN_GOES_ON"))
     return;
   auto& halted = halted_[origin->id];
@@ -261,11 +341,24 @@ const char* mover::audit() const {
 void mover::save_totals(image_writer& out) const {
   out.number(failed_moves_);
   save_failure(out, last_failed_move_);
+  if (!out.has(level_5_image))
+    return;
+  out.id(round_.changed_at);
+  out.id(round_.began_at);
+  out.number(round_.halted_by ? 1 : 0);
+  if (round_.halted_by)
+    save_failure(out, *round_.halted_by);
 }
 
 void mover::load_totals(image_reader& in) {
   failed_moves_ = in.number_upto(max_clock_ms);
   last_failed_move_ = load_failure(in);
+  if (!in.has(level_5_image))
+    return;
+  round_.changed_at = in.id<index>();
+  round_.began_at = in.id<index>();
+  if (in.number_upto(1) == 1)
+    round_.halted_by = load_failure(in);
 }
 
 // The list also has a row, without failures, for each other session that a singleton moves from.

@@ -6,9 +6,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "libpaxtor/registry/singletons/balance_round.hpp"
 #include "libpaxtor/registry/singletons/names.hpp"
 #include "libpaxtor/registry/table.hpp"
 
@@ -19,6 +21,9 @@ inline constexpr std::size_t max_failed_moves_listed = 20;
 
 /// The refusal of an operator's order: "the singleton NAME " and `why`.
 [[nodiscard]] refusal refuse_order(const term& name, const std::string& why);
+
+/// For the history: what follows the reason of an end, to tell a rebalance from other moves.
+[[nodiscard]] std::string describe_move_cause(const singleton& record);
 
 /// Begins moves, and remembers those that have failed. Owned by `singleton_table`. It only makes
 /// singletons `ending`. The next instance starts with the entry that says the last one has ended,
@@ -32,7 +37,7 @@ public:
 
   /// An operator wants `host` empty: `sweep` moves what can be hosted elsewhere. With `on` false
   /// no further move begins. A drain that has halted goes on only with `retry`.
-  void drain(session& host, bool on, bool retry);
+  void drain(index at, session& host, bool on, bool retry);
   /// `host` takes singletons from now on: `sweep` may move there what stayed on drained nodes.
   void offer(const session& host);
   /// Looks for a host for at most `most` singletons of drained nodes, and for one of each at least.
@@ -51,8 +56,16 @@ public:
   /// The report of a step that has done nothing.
   [[nodiscard]] rebalance_report balance(const registry::rebalance& order) const;
 
+  /// R22: begins those of the leader's moves that are still allowed.
+  void take_step(index at, const balance_step& step, const locks& held, effect_list& out);
+  /// R22: `node` has joined, ends, or is drained or not any more. Call it while that is open.
+  void on_host_changed(index at, const session& node);
+  /// R22: the instance has ended. An automatic move that has lost work halts the round.
+  void on_exited(name_it entry, const std::string& reason);
+  [[nodiscard]] const balance_round& round() const { return round_; }
+
   /// If the singleton is `starting` after a move, records that the move has failed on its present
-  /// host. A drain that began the move halts.
+  /// host. A drain or a round that began the move halts.
   void fail_move(name_it entry, const std::string& error);
   void end_session(session_id ended) { halted_.erase(ended); }
 
@@ -73,12 +86,20 @@ private:
     std::vector<failed_move> failures;
   };
 
+  [[nodiscard]] bool has_rounds() const { return sessions_.level() >= balance_level; }
+  /// The name that a pass looks at behind `last`, which is as `rebalance::after`.
+  [[nodiscard]] std::optional<name_it> next_to_rebalance(const std::string& last) const;
+  void move_in_round(index at, name_it entry, move_cause cause, const session& target,
+                     effect_list& out);
+
   sessions& sessions_;
   names& names_;
   /// Open, drained sessions from which a move has failed.
   std::map<session_id, halted_drain> halted_;
   std::uint64_t failed_moves_ = 0;
   failed_move last_failed_move_;
+  /// It stays empty below level 5.
+  balance_round round_;
 };
 
 } // namespace paxtor::registry

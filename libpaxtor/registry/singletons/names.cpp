@@ -23,6 +23,11 @@ std::uint64_t checksum_of(const name_map::value_type& entry) {
   return checksum_term(entry.first.text(), index{entry.second.grant.value});
 }
 
+/// What the record adds to `session::rebalanced_load` of its host.
+std::uint64_t rebalanced_load_of(const singleton& record, const session& host) {
+  return !record.asked_at().valid() && allows_rebalance(host, record.spec.type) ? 1 : 0;
+}
+
 } // namespace
 
 hand_over hand_over_of(const term& name, const singleton& record) {
@@ -70,6 +75,7 @@ host_needs names::needs_of(name_it entry) const {
 name_it names::insert(const term& name) {
   const auto [entry, fresh] = all_.try_emplace(name);
   if (fresh) {
+    shuffled_.insert(entry);
     bytes_ += bytes_of(*entry);
     checksum_ += checksum_of(*entry);
   }
@@ -170,6 +176,8 @@ void names::start(index at, name_it entry, lifecycle::starting state, effect_lis
   auto& record = edit(entry);
   record.at = events_.now();
   record.reported = {};
+  if (record.pinned_to != record.host())
+    record.pinned_to = {};
   out.add(record.host(),
           start_singleton{entry->first, record.grant, record.spec, {}, 0, record.is_only_woken()});
 }
@@ -239,6 +247,7 @@ void names::erase(name_it entry) {
   cells_.set_awake(entry->first, false);
   bytes_ -= bytes_of(*entry);
   checksum_ -= checksum_of(*entry);
+  shuffled_.erase(entry);
   all_.erase(entry);
 }
 
@@ -271,6 +280,7 @@ void names::link(name_it entry) {
       host->with_failures.insert(entry);
     host->of_hosted.started += record.actor().valid() ? 1 : 0;
     host->of_hosted.moving += record.asked_at().valid() ? 1 : 0;
+    host->rebalanced_load += rebalanced_load_of(record, *host);
     if (!host->open)
       to_reap_.insert(host->id);
   }
@@ -287,6 +297,7 @@ void names::unlink(name_it entry) {
   if (auto* host = sessions_.find(record.host())) {
     host->of_hosted.started -= record.actor().valid() ? 1 : 0;
     host->of_hosted.moving -= record.asked_at().valid() ? 1 : 0;
+    host->rebalanced_load -= rebalanced_load_of(record, *host);
   }
   if (auto* next = sessions_.find(record.next_host()))
     next->incoming.erase(entry);
@@ -347,6 +358,7 @@ const char* names::audit() const {
     references -= who.hosted.size() + who.watching.size();
     moves -= who.incoming.size() + who.outgoing.size();
     session::tally counted;
+    std::uint64_t rebalanced_load = 0;
     auto strays = who.with_failures.size();
     for (auto entry : who.hosted) {
       if (who.with_failures.contains(entry))
@@ -355,10 +367,11 @@ const char* names::audit() const {
         return "I13";
       counted.started += entry->second.actor().valid() ? 1 : 0;
       counted.moving += entry->second.asked_at().valid() ? 1 : 0;
+      rebalanced_load += rebalanced_load_of(entry->second, who);
     }
     if (strays != 0)
       return "I13";
-    if (counted != who.of_hosted)
+    if (counted != who.of_hosted || (who.open && rebalanced_load != who.rebalanced_load))
       return "I55";
   }
   for (auto id : to_reap_) {

@@ -8,6 +8,8 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
+#include <utility>
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/term.hpp"
@@ -36,6 +38,43 @@ inline constexpr std::size_t max_names_bytes = std::size_t{256} << 20;
 /// Its state as users see it.
 [[nodiscard]] singleton_state reported_state(const singleton& record);
 
+/// R22: names in the order of a hash. Each stretch of it is a fair sample of all types and
+/// prefixes.
+class shuffled_names {
+public:
+  struct place {
+    std::uint64_t hash = 0;
+    name_it entry;
+  };
+
+  void insert(name_it entry) { places_.insert({hash_of(entry->first.text()), entry}); }
+  void erase(name_it entry) { places_.erase({hash_of(entry->first.text()), entry}); }
+  /// The first place behind the name with this canonical text, which need not exist. Empty: the
+  /// first of all.
+  [[nodiscard]] auto after(std::string_view name) const {
+    return name.empty() ? places_.begin() : places_.upper_bound(position{hash_of(name), name});
+  }
+  [[nodiscard]] auto end() const { return places_.end(); }
+
+private:
+  using position = std::pair<std::uint64_t, std::string_view>;
+  struct by_hash {
+    using is_transparent = void;
+    bool operator()(const place& x, const place& y) const {
+      return x.hash != y.hash ? x.hash < y.hash : x.entry->first.text() < y.entry->first.text();
+    }
+    bool operator()(const position& x, const place& y) const {
+      return x < position{y.hash, y.entry->first.text()};
+    }
+  };
+
+  static std::uint64_t hash_of(std::string_view name) {
+    return rendezvous_score(hash_text(name), 0);
+  }
+
+  std::set<place, by_hash> places_;
+};
+
 /// Keeps the records of singletons and their watchers, and makes the transitions between the states
 /// of `lifecycle`. It does not decide on a transition: `singleton_table` and `mover` do.
 ///
@@ -59,6 +98,7 @@ public:
   /// None if there is no record, or if it is dormant.
   [[nodiscard]] std::optional<name_it> find(const term& name) const;
   [[nodiscard]] const name_map& all() const { return all_; }
+  [[nodiscard]] const shuffled_names& shuffled() const { return shuffled_; }
   [[nodiscard]] bool any_hosted() const { return all_.size() > timers_.size(); }
   /// What counts for `max_names_bytes`.
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
@@ -81,6 +121,7 @@ public:
   void set_spec(name_it entry, singleton_spec spec);
   void set_failures(name_it entry, failure_record failures);
   void set_woken(name_it entry, bool woken);
+  void pin(name_it entry, session_id host) { edit(entry).pinned_to = host; }
   /// Ignores a report that is older than the one it has: they may be applied in any order (R1).
   void set_report(name_it entry, host_report report);
   void advance_clock(std::uint64_t elapsed_ms, std::uint64_t ttl_ms);
@@ -159,6 +200,7 @@ private:
   const event_recorder& events_;
   cells& cells_;
   name_map all_;
+  shuffled_names shuffled_;
   std::size_t bytes_ = 0;
   std::uint64_t checksum_ = 0;
   std::set<session_id> to_reap_;

@@ -2,7 +2,7 @@
 // value zero where the state lacks it. Fields that no state has together are refused.
 //
 // Every image has the list of records. From image 9 on a second list follows, in the same order,
-// with what feature level 1 added. Image 10 adds two fields to each entry of that list.
+// with what feature level 1 added. Images 10 and 13 each add two fields to its entries.
 
 #include <utility>
 #include <vector>
@@ -31,6 +31,8 @@ struct stored_lifecycle {
   bool erases = false;
   session_id origin;
   std::vector<session_id> failed_on;
+  /// Only with `stop_reason::move`.
+  move_cause cause = move_cause::operator_order;
 
   bool operator==(const stored_lifecycle&) const = default;
 };
@@ -52,6 +54,8 @@ stored_lifecycle flatten(const singleton& record) {
     stored.failed_on = starting->failed_on;
   } else if (const auto* move = record.move()) {
     stored.intent = move->cause == move_cause::drain ? stop_reason::none : stop_reason::move;
+    if (move->cause != move_cause::drain)
+      stored.cause = move->cause;
   } else if (const auto* unhosted = record.as<lifecycle::unhosted>()) {
     stored.unhosted_why = static_cast<std::uint64_t>(unhosted->why);
     stored.due = unhosted->due;
@@ -77,8 +81,7 @@ lifecycle::state unflatten(const stored_lifecycle& stored, const std::string& pr
     return lifecycle::running{stored.host, stored.actor, order};
   if (order)
     return lifecycle::ending{stored.host, stored.actor, stored.asked_at, *order};
-  const auto cause =
-    stored.intent == stop_reason::move ? move_cause::operator_order : move_cause::drain;
+  const auto cause = stored.intent == stop_reason::move ? stored.cause : move_cause::drain;
   return lifecycle::ending{stored.host, stored.actor, stored.asked_at,
                            move_order{cause, stored.next}};
 }
@@ -220,6 +223,10 @@ void names::save_supervision(image_writer& out) const {
       save_enum(out, record.failures.crash_reported);
       out.number(record.failures.deaths_expire_ms);
     }
+    if (out.has(level_5_image)) {
+      save_enum(out, stored.cause);
+      out.id(record.pinned_to);
+    }
   }
 }
 
@@ -250,6 +257,10 @@ bool names::load_supervision(image_reader& in) {
     if (in.has(level_2_image)) {
       record.failures.crash_reported = load_enum(in, true);
       record.failures.deaths_expire_ms = in.number_upto(max_clock_ms);
+    }
+    if (in.has(level_5_image)) {
+      stored.cause = load_enum(in, move_cause::automatic_rebalance);
+      record.pinned_to = in.id<session_id>();
     }
     if (stored.unhosted_why == 0)
       record.reported.reason = problem;

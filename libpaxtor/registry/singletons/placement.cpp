@@ -1,6 +1,7 @@
 #include "libpaxtor/registry/singletons/placement.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <charconv>
 
 #include "libpaxtor/base/canary.hpp"
@@ -8,6 +9,45 @@
 #include "libpaxtor/registry/sessions.hpp"
 
 namespace paxtor::registry {
+
+namespace {
+
+/// -log2(score / 2^64), with 24 binary places. Floating point could differ between voters.
+std::uint64_t negative_log2(std::uint64_t score) {
+  constexpr unsigned places = 24;
+  const auto zeros = static_cast<unsigned>(std::countl_zero(score | 1U));
+  auto mantissa = ((score | 1U) << zeros) >> 32U; // From 1 to 2, with 31 binary places.
+  std::uint64_t fraction = 0;
+  for (unsigned place = 0; place < places; ++place) {
+    mantissa = (mantissa * mantissa) >> 31U;
+    const auto digit = mantissa >> 32U;
+    mantissa >>= digit;
+    fraction = 2 * fraction + digit;
+  }
+  return (std::uint64_t{zeros + 1} << places) - fraction;
+}
+
+} // namespace
+
+host_weights::host_weights(const sessions& among) {
+  if (among.level() >= balance_level)
+    for (const auto& [id, host] : among.all())
+      if (!host.types.empty())
+        largest_ = std::clamp(host.capacity, largest_, max_weight);
+}
+
+std::uint64_t host_weights::of(const session& host) const {
+  return host.capacity == 0 ? largest_ : std::min(host.capacity, largest_);
+}
+
+bool host_weights::ranks_higher(std::uint64_t name_hash, const session& host,
+                                const session& other) const {
+  const auto score = rendezvous_score(name_hash, host.name_hash);
+  const auto other_score = rendezvous_score(name_hash, other.name_hash);
+  if (of(host) == of(other))
+    return score > other_score;
+  return negative_log2(score) * of(other) < negative_log2(other_score) * of(host);
+}
 
 /// A machine that stands still costs the node that hosts there: with a voter the cluster would lose
 /// a part of its majority.
@@ -27,18 +67,27 @@ std::uint64_t rendezvous_score(std::uint64_t name_hash, std::uint64_t node_hash)
 bool reads_schema(const session& who, const host_needs& needs) {
   if (needs.format.extended && !who.hosts_type(extended_cells_tag) && !canary("OLD_HOSTS_GET_MAPS"))
     return false;
-  if (needs.format.schema == 0 || canary("ANY_SCHEMA_HOSTS"))
-    return true;
-  const auto head = needs.spec.type + "@";
-  for (auto tag = std::ranges::lower_bound(who.types, head);
-       tag != who.types.end() && tag->starts_with(head); ++tag) {
-    std::uint64_t highest = 0;
+  return needs.format.schema == 0 || canary("ANY_SCHEMA_HOSTS")
+         || highest_schema(who, needs.spec.type) >= needs.format.schema;
+}
+
+std::uint64_t highest_schema(const session& host, const std::string& type) {
+  const auto head = type + "@";
+  std::uint64_t highest = 0;
+  for (auto tag = std::ranges::lower_bound(host.types, head);
+       tag != host.types.end() && tag->starts_with(head); ++tag) {
+    std::uint64_t schema = 0;
     const auto* end = tag->data() + tag->size();
-    if (std::from_chars(tag->data() + head.size(), end, highest).ptr == end
-        && highest >= needs.format.schema)
-      return true;
+    if (std::from_chars(tag->data() + head.size(), end, schema).ptr == end)
+      highest = std::max(highest, schema);
   }
-  return false;
+  return highest;
+}
+
+bool allows_rebalance(const session& host, const std::string& type) {
+  return highest_schema(host, type) != 0
+         || host.hosts_type(std::string{type}.append(rebalance_tag_suffix))
+         || canary("BALANCER_MOVES_PLAIN");
 }
 
 bool can_host(const session& who, const host_needs& needs) {
@@ -67,8 +116,14 @@ std::size_t unhandled_messages(const session& host, const host_needs& needs) {
 const session* choose_host(const sessions& among, const term& name, const host_needs& needs,
                            const host_filter& filter) {
   auto name_hash = hash_text(name.text());
+  // Each voter has its registry at a place of its own.
+  if (canary("VOTERS_PLACE_APART"))
+    name_hash = rendezvous_score(name_hash, reinterpret_cast<std::uintptr_t>(&among));
+  const host_weights weights{among};
+  const auto fills = [&among](const session& host) {
+    return among.level() >= balance_level && is_nearly_full(host.load(), host.capacity);
+  };
   const session* best = nullptr;
-  std::uint64_t best_score = 0;
   bool best_votes = false;
   std::ptrdiff_t best_rank = 0;
   std::size_t best_unhandled = 0;
@@ -76,13 +131,11 @@ const session* choose_host(const sessions& among, const term& name, const host_n
     if (who.drained || !can_host(who, needs)
         || std::ranges::find(filter.excluded, id) != filter.excluded.end())
       continue;
-    auto score = rendezvous_score(name_hash, who.name_hash);
-    // Each voter has its registry at a place of its own.
-    if (canary("VOTERS_PLACE_APART"))
-      score ^= rendezvous_score(name_hash, reinterpret_cast<std::uintptr_t>(&among));
-    bool better = best == nullptr || score > best_score;
+    bool better = best == nullptr || weights.ranks_higher(name_hash, who, *best);
     if (best != nullptr && needs.spec.where == placement::fewest && who.load() != best->load())
       better = who.load() < best->load();
+    if (best != nullptr && fills(who) != fills(*best))
+      better = fills(*best);
     const auto unhandled = unhandled_messages(who, needs);
     if (best != nullptr && unhandled != best_unhandled)
       better = unhandled < best_unhandled;
@@ -94,7 +147,6 @@ const session* choose_host(const sessions& among, const term& name, const host_n
       better = best_votes;
     if (better) {
       best = &who;
-      best_score = score;
       best_votes = who_votes;
       best_rank = rank;
       best_unhandled = unhandled;

@@ -32,6 +32,35 @@ struct host_needs {
   return capacity < 10 ? 1 : capacity / 10;
 }
 
+/// The highest schema of a type that `host` reads. 0: the type is not durable there.
+[[nodiscard]] std::uint64_t highest_schema(const session& host, const std::string& type);
+
+/// R22: true if the type is durable on `host`, or has the option `rebalance` there.
+[[nodiscard]] bool allows_rebalance(const session& host, const std::string& type);
+
+/// R22: the sizes of the hosts' shares, relative to each other. A weight is the host's capacity.
+/// A host without one counts as the largest. Below level 5 all weights are equal.
+class host_weights {
+public:
+  /// No cluster has more singletons. It keeps products of weights and counts within 64 bits.
+  static constexpr std::uint64_t max_weight = std::uint64_t{1} << 20U;
+
+  /// Costs O(sessions).
+  explicit host_weights(const sessions& among);
+  [[nodiscard]] std::uint64_t of(const session& host) const;
+  /// Weighted rendezvous hashing: whether the name prefers `host` to `other`.
+  [[nodiscard]] bool ranks_higher(std::uint64_t name_hash, const session& host,
+                                  const session& other) const;
+
+private:
+  std::uint64_t largest_ = 1;
+};
+
+/// True if one more singleton would fill a host, which then passivates instances that are in use.
+[[nodiscard]] constexpr bool is_nearly_full(std::uint64_t load, std::uint64_t capacity) {
+  return capacity != 0 && load + 1 >= capacity;
+}
+
 /// See `schema_tag` and `extended_cells_tag`.
 [[nodiscard]] bool reads_schema(const session& who, const host_needs& needs);
 
@@ -54,7 +83,7 @@ struct host_filter {
 
 /// The session that shall host `name`, or null if none can. Those that are drained get nothing, and
 /// those that vote only what no other can host. Among the rest, the fewest `unhandled_messages`
-/// win. Costs O(sessions).
+/// win, and then, from level 5 on, those that are not nearly full. Costs O(sessions).
 [[nodiscard]] const session* choose_host(const sessions& among, const term& name,
                                          const host_needs& needs, const host_filter& filter = {});
 

@@ -103,6 +103,7 @@ void singleton_table::open_session(index at, const session& opened, std::uint64_
                                    effect_list& out) {
   for (const auto entry : names_.timers().quarantined_for(opened.node))
     handle(at, entry, trigger::silent_node_returned{}, out);
+  mover_.on_host_changed(at, opened);
   mover_.offer(opened);
   mover_.sweep(at, most, out);
 }
@@ -115,7 +116,9 @@ void singleton_table::note_culprit(const session& host, std::uint64_t culprit_ha
       decide(entry, trigger::crash_reported{});
 }
 
-void singleton_table::judge_end(const session& host, end_reason reason, const std::string& detail) {
+void singleton_table::judge_end(index at, const session& host, end_reason reason,
+                                const std::string& detail) {
+  mover_.on_host_changed(at, host);
   const trigger::host_ended event{classify_end(level_, reason, detail), names_.timers().ttl_ms()};
   std::vector<name_it> suspects;
   // Every caller waits for this entry, so it must not look at thousands in vain.

@@ -29,7 +29,15 @@ public:
 
   [[nodiscard]] const names& records() const { return names_; }
   /// The cluster has reached this feature level.
-  void use_level(std::uint64_t level) { level_ = level; }
+  void use_level(std::uint64_t level) {
+    level_ = level;
+    sessions_.use_level(level);
+  }
+  /// R22
+  [[nodiscard]] const balance_round& round() const { return mover_.round(); }
+  void take_step(index at, const balance_step& step, const locks& held, effect_list& out) {
+    mover_.take_step(at, step, held, out);
+  }
 
   // -- singleton_table_commands.cpp --------------------------------------------------------------
 
@@ -54,6 +62,9 @@ public:
   [[nodiscard]] std::uint64_t effort(const singleton_exited&, std::uint64_t) const;
   [[nodiscard]] std::uint64_t effort(const drain& cmd, std::uint64_t batch_limit) const;
   [[nodiscard]] std::uint64_t effort(const rebalance&, std::uint64_t batch_limit) const;
+  [[nodiscard]] static std::uint64_t effort(const balance_step& step, std::uint64_t) {
+    return step.moves.size();
+  }
 
   // -- singleton_table.cpp: sessions and time ----------------------------------------------------
 
@@ -63,7 +74,7 @@ public:
   void note_culprit(const session& host, std::uint64_t culprit_hash);
   /// R9: counts the end of a session against the singletons that may have caused it. Call it once,
   /// before the session is shut. Costs O(hosted).
-  void judge_end(const session& host, end_reason reason, const std::string& detail);
+  void judge_end(index at, const session& host, end_reason reason, const std::string& detail);
   /// S5: nothing runs on this session any more. REQUIRES: `shut` was called.
   void end_session(session& ended);
   /// S5: deals with at most `most` singletons of a session that has ended, and with fewer if their

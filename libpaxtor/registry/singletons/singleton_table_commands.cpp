@@ -269,7 +269,9 @@ void singleton_table::apply(const singleton_exited& cmd, const command_context& 
     context.reply.code = status::not_owner;
     return;
   }
-  events_.because(end_reason::exited, cmd.reason);
+  mover_.on_exited(*entry, cmd.reason);
+  const auto detail = cmd.reason + describe_move_cause((*entry)->second);
+  events_.because(end_reason::exited, detail);
   if ((*entry)->second.actor().valid())
     events_.add(event_kind::singleton_ended, cmd.name, (*entry)->second);
   if (level_ >= freed_room_level && is_full_host(context.from))
@@ -303,7 +305,7 @@ void singleton_table::repeat(const singleton_crashed&, const session&, answer& r
 
 void singleton_table::apply(const drain& cmd, const command_context& context) {
   if (auto* node = sessions_.find_named(cmd.node)) {
-    mover_.drain(*node, cmd.on, cmd.retry);
+    mover_.drain(context.at, *node, cmd.on, cmd.retry);
     mover_.sweep(context.at, context.batch_limit, context.effects);
   }
   repeat(cmd, context.from, context.reply);

@@ -29,7 +29,7 @@ inline constexpr std::string_view ended_retired = "it retired";
 /// The reason of a *task*: an instance that has ended normally, and has never had a message.
 inline constexpr std::string_view ended_task = "it finished without taking a message";
 /// Begins the reason of an instance whose hand-over has lost work. A drain looks for it.
-inline constexpr std::string_view ended_with_loss = "its hand-over was cut short: ";
+inline constexpr std::string_view ended_with_loss = registry::singleton_exited::loss_prefix;
 /// Follows the name of a node in the description of a loss.
 inline constexpr std::string_view dropped_in_handle =
   " dropped messages that did not fit into its handle_buffer";

@@ -63,6 +63,8 @@ void applier::tick(time_point now, std::uint64_t unix_ms) {
   catch_up_.tick(now, learner_.decided_upto());
   if (leads_ && unix_ms != 0 && !awaited_)
     read_ahead(unix_ms);
+  if (leads_ && !awaited_)
+    registrar_.balance(now);
   if (!cells_.store)
     return;
   condition_ = store_now();
@@ -73,7 +75,7 @@ void applier::tick(time_point now, std::uint64_t unix_ms) {
 void applier::hear(const leader_news& news) {
   if (news.leading) {
     leads_ = *news.leading;
-    registrar_.lead(leads_);
+    registrar_.lead(leads_, news.rebalance_after);
   }
   if (news.proposed)
     registrar_.proposed().add(news.proposed);

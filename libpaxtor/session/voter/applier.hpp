@@ -99,6 +99,7 @@ public:
   /// The last entry that is applied; the learner may have handed out more.
   [[nodiscard]] index applied() const { return registrar_.last(); }
   [[nodiscard]] const registry::machine& machine() const { return registrar_.machine(); }
+  [[nodiscard]] const std::string& imbalance() const { return registrar_.imbalance(); }
   [[nodiscard]] std::uint64_t dropped() const {
     return learner_.dropped() + registrar_.dropped() + catch_up_.dropped() + dropped_;
   }

@@ -181,6 +181,7 @@ bool leader_side::pump_proposer() {
       out_.news.emplace_back();
     news().leading = proposed.changed->leading;
     news().at = proposed.changed->at;
+    news().rebalance_after = leases_.rebalance_after;
     service_.leadership_changed(now_, *proposed.changed);
     membership_.leadership_changed(now_, *proposed.changed);
     founding_.leadership_changed();

@@ -23,6 +23,8 @@ void leader_timers::on_applied(const applied_note& note) {
                  || note.reaped_at_once != io_.options.reaped_at_once);
   if (std::exchange(reap_at_once_, false) && io_.barrier_passed())
     reap();
+  if (note.balance && io_.barrier_passed())
+    proposals_.propose(*note.balance);
 }
 
 void leader_timers::on_reaped(const registry::reaped& done) {

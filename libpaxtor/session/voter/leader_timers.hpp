@@ -11,8 +11,9 @@
 namespace paxtor::session {
 
 /// Proposes the work that no node asks for, because the registry has no clock and acts only on
-/// entries: the rest of a large end (S5), due alarms (C5), expired receipts (C6), and the time that
-/// has passed (R9). The registry remembers what is left to do, so the next leader continues.
+/// entries: the rest of a large end (S5), due alarms (C5), expired receipts (C6), the time that has
+/// passed (R9), and the balancer's moves (R22). The registry remembers what is left to do, so the
+/// next leader continues.
 class leader_timers {
 public:
   leader_timers(const service_io& io, proposal_queue& proposals, const lessor& leases)

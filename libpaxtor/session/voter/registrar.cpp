@@ -63,15 +63,23 @@ void registrar::tick() {
   machine_.trim_cache();
 }
 
+void registrar::balance(time_point now) {
+  if (auto step = balancer_.tick(now, machine_)) {
+    note_progress(applied_, last_);
+    out_.notes.front().balance = std::move(step);
+  }
+}
+
 void registrar::on_merged(const registry::cell_section& merged) {
   machine_.on_merged(merged);
   note_progress(applied_, last_);
 }
 
-void registrar::lead(bool leading) {
+void registrar::lead(bool leading, duration rebalance_after) {
   // Nothing is sent again here: the agents' renewals carry their watermarks (R4), and they send
   // their unanswered commands again when they learn of the new leader (R1).
   leading_ = leading;
+  balancer_ = balancer{rebalance_after};
   lags_.clear();
   proposed_ = {};
   names_.forget_renewals();
@@ -302,6 +310,8 @@ void registrar::answer(const ready_read& what) {
   const registry::silences none;
   const auto& silent = what.silent ? *what.silent : none;
   auto known = machine_.ask(what.what, silent);
+  if (auto* counts = std::get_if<cluster_counts>(&known))
+    counts->imbalance = imbalance();
   if (const auto* query = std::get_if<registry::query_changes>(&what.what);
       query != nullptr && std::get<registry::feed_page>(known).current) {
     const std::string_view key{query->filter.key};

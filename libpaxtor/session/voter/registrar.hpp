@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -10,6 +11,7 @@
 #include "libpaxtor/paxos/config.hpp"
 #include "libpaxtor/paxos/output.hpp"
 #include "libpaxtor/registry/machine/machine.hpp"
+#include "libpaxtor/session/voter/balancer.hpp"
 #include "libpaxtor/session/voter/name_holders.hpp"
 #include "libpaxtor/session/voter/observed_keys.hpp"
 #include "libpaxtor/session/voter/state_comparison.hpp"
@@ -53,7 +55,7 @@ public:
 
   /// Whether this voter leads: only then are answers and effects sent (they are true anywhere; this
   /// saves messages).
-  void lead(bool leading);
+  void lead(bool leading, duration rebalance_after = {});
 
   /// Who votes where it begins, for events: before any snapshot.
   void voters_are(paxos::configuration voters) { voters_ = std::move(voters); }
@@ -67,6 +69,10 @@ public:
 
   /// Hands out the events that wait.
   void tick();
+  /// R22: gives the leader's balancer its turn.
+  void balance(time_point now);
+  /// As `balancer::warning`. Empty unless this voter leads.
+  [[nodiscard]] const std::string& imbalance() const { return balancer_.warning(); }
 
   /// As machine::on_merged.
   void on_merged(const registry::cell_section& merged);
@@ -123,6 +129,7 @@ private:
   registry::machine machine_;
   state_comparison comparison_;
   bool leading_ = false;
+  balancer balancer_{duration::zero()};
   std::map<session_id, lag> lags_;
   proposed_commands proposed_;
   name_holders names_;

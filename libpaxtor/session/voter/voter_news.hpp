@@ -58,6 +58,8 @@ struct applied_note {
   bool merges_lag = false;
   /// S6: those of `ready_read::to_judge`, with their verdicts.
   std::vector<host_save> judged{};
+  /// R22: for the leader to propose.
+  std::optional<registry::balance_step> balance{};
 };
 
 /// leader side -> applier: leadership first, then what was asked under it.
@@ -69,6 +71,8 @@ struct leader_news {
   std::vector<ready_read> reads;
   /// Null, or not empty. It does not change once it is told.
   std::shared_ptr<std::vector<proposed_command>> proposed{};
+  /// With `leading`: as in `lease_options`.
+  duration rebalance_after{0};
 
   [[nodiscard]] bool empty() const {
     return !leading && watermarks.empty() && reads.empty() && !proposed;

@@ -74,6 +74,8 @@ struct lease_options {
   bool shared_clock = false;
   /// S11: null unless the node has the option `alone`.
   std::shared_ptr<sole_voter> alone{};
+  /// R22: as in node_options.
+  duration rebalance_after{0};
 
   /// S8: as the leader, this voter admits client nodes with a ttl in this range.
   [[nodiscard]] duration shortest_ttl() const {

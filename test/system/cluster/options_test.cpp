@@ -76,6 +76,7 @@ node_options unusual() {
   x.handle_buffer = "3MiB";
   x.move_timeout = 2min;
   x.slow_request = 250ms;
+  x.rebalance_after = 90s;
   x.min_ttl = 1s;
   x.max_ttl = 45s;
   return x;
@@ -101,6 +102,7 @@ const std::map<std::string_view, std::vector<std::string>> wrong{
   {"capacity", {"-1", "many", "18446744073709551616"}},
   {"handle_buffer", {"much", "off", "1KiB", "5GiB"}},
   {"slow_request", {"25h", "-1s", "soon"}},
+  {"rebalance_after", {"25h", "-1s", "soon"}},
   {"move_timeout", {"99ms", "25h", "soon"}},
   {"ttl", {"299ms", "61s", "soon"}},
   {"min_ttl", {"-1s", "61s", "soon"}},

@@ -82,6 +82,7 @@ spec:
             - {name: PAXTOR_TLS_CERTIFICATE, value: /run/paxtor/$(PAXTOR_NAME).pem}
             - {name: PAXTOR_TLS_KEY, value: /run/paxtor/$(PAXTOR_NAME).key}
             - {name: PAXTOR_REQUIRE_OPERATOR, value: "on"}
+            - {name: PAXTOR_REBALANCE_AFTER, value: 60s} # New hosts get their share of the singletons.
           ports:
             - {name: peers, containerPort: 4800}
             - {name: https, containerPort: 4880}

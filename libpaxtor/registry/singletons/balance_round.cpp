@@ -1,0 +1,43 @@
+#include "libpaxtor/registry/singletons/balance_round.hpp"
+
+#include "libpaxtor/base/canary.hpp"
+
+namespace paxtor::registry {
+
+bool balance_view::may_move(const singleton& record) const {
+  if (!records.can_be_told(record) || record.pinned_to == record.host())
+    return false;
+  // A move gives a new token. So a round moves no key twice, even if it is passivated in between.
+  if (round.began_at.valid() && record.grant.value > round.began_at.value
+      && !canary("BALANCER_MOVES_TWICE"))
+    return false;
+  // A move would cut its back-off short, or take a singleton that crashes to a healthy host.
+  if (record.reported.waits || record.failures.crash_reported
+      || records.timers().now_ms() < record.failures.deaths_expire_ms)
+    return false;
+  if (held.all_owners().contains({record.host(), record.actor()})
+      && !canary("BALANCER_MOVES_LOCK_HOLDERS"))
+    return false;
+  return allows_rebalance(*records.host_of(record), record.spec.type);
+}
+
+std::uint64_t crashes_in_a_row(const sessions& hosts, const session& host) {
+  std::uint64_t crashes = 0;
+  for (const auto& end : hosts.ended()) {
+    if (end.name != host.name)
+      continue;
+    const bool was_asked = end.drained || end.reason == end_reason::left
+                           || end.detail.ends_with("(SIGTERM)") || end.detail.ends_with("(SIGINT)");
+    crashes = was_asked ? 0 : crashes + 1;
+  }
+  return crashes;
+}
+
+std::uint64_t moves_under_way(const sessions& hosts) {
+  std::uint64_t moves = 0;
+  for (const auto& [id, host] : hosts.all())
+    moves += host.outgoing.size() + (host.types.empty() ? 0 : host.of_hosted.moving);
+  return moves;
+}
+
+} // namespace paxtor::registry
