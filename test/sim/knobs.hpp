@@ -186,6 +186,10 @@ struct knobs {
   /// with a deploy_trial. It follows from the seed's number: see knobs_of.
   bool calls = false;
 
+  /// R22: the voters have the option rebalance_after, and the run ends with a balance_trial. It
+  /// follows from the seed's number: see knobs_of.
+  bool balance = false;
+
   /// Never drawn. The same run with other delays, losses and repetitions, for the minimiser.
   unsigned salt = 0;
 
@@ -326,6 +330,7 @@ void knobs::each(Self& self, F&& f) {
   f("require_operator", self.require_operator);
   f("load", self.load);
   f("calls", self.calls);
+  f("balance", self.balance);
   f("salt", self.salt);
 }
 

@@ -103,6 +103,8 @@ verdict log_witness::apply(const paxos::entry& what) {
     return bad;
   if (auto bad = judged_.applied(last_, done, result, !state_.has_to_reap()))
     return bad;
+  if (auto bad = balance_.applied(done, result))
+    return bad;
   if (level() >= 2)
     if (auto bad = judged_.placed_at_once(done, result))
       return bad;

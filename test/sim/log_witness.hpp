@@ -8,6 +8,7 @@
 #include "libpaxtor/paxos/messages.hpp"
 #include "libpaxtor/registry/machine/machine.hpp"
 #include "test/sim/agreement_checker.hpp"
+#include "test/sim/balance_checker.hpp"
 #include "test/sim/finding.hpp"
 #include "test/sim/registry_checker.hpp"
 #include "test/sim/supervision_checker.hpp"
@@ -58,6 +59,8 @@ public:
   /// The entry with which the latest leader began.
   [[nodiscard]] index last_epoch_entry() const { return last_epoch_entry_; }
   [[nodiscard]] const registry_checker& judged() const { return judged_; }
+  [[nodiscard]] const balance_checker& balance() const { return balance_; }
+  [[nodiscard]] const registry::machine& state() const { return state_; }
   /// What a read of this singleton's state would return now, with all its pages.
   [[nodiscard]] std::optional<stored_state> state_of(const term& name) const;
   /// The saves and erases since the last call, those that led to a backup too.
@@ -79,6 +82,7 @@ private:
   registry::machine state_;
   registry_checker judged_;
   supervision_checker supervision_;
+  balance_checker balance_;
   slot upto_;
   index last_;
   index last_epoch_entry_;

@@ -53,8 +53,11 @@ node_side::node_side(sim_context& all, process& home, generator random)
   if (const auto promise = std::static_pointer_cast<model_promise>(home_.leases().alone))
     promise->self = id_;
   session::node_setup setup{describe_node(random_, id_, secret_, home_), home_.leases()};
-  if (all_.how.calls)
+  if (all_.how.calls || all_.how.balance)
     setup.info.types.emplace_back(calling_type);
+  if (all_.how.balance)
+    for (const char* type : {calling_type, "t0"})
+      setup.info.types.push_back(std::string{type}.append(registry::rebalance_tag_suffix));
   capacity_ = setup.info.capacity;
   // Few at once, so that saves and loads wait for each other.
   setup.saves = {.bytes = 30'000, .requests = all_.how.reaped_at_once, .page_bytes = 3000};

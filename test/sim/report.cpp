@@ -86,7 +86,8 @@ std::string summary(const stats& all, std::size_t findings, double seconds) {
          + n(all.fences) + " fences, " + n(all.messages_lost) + " of " + n(all.messages)
          + " messages lost\n";
   out += "operators: " + n(all.changes) + " changes of the voters, " + n(all.drains) + " drains, "
-         + n(all.deploy_trials) + " deploys under load, " + n(all.passages) + " passages\n";
+         + n(all.deploy_trials) + " deploys under load, " + n(all.passages) + " passages, "
+         + n(all.balance_trials) + " scale-outs, " + n(all.automatic_moves) + " automatic moves\n";
   out += "joining: " + n(all.clusters_founded) + " clusters founded, " + n(all.second_clusters)
          + " beside another, " + n(all.restores) + " restores, " + n(all.old_copies)
          + " old copies put back, " + n(all.stores_rejected) + " stores rejected\n";

@@ -52,7 +52,10 @@ std::string knobs_of(const run_options& options, knobs& out) {
   out.sharing = options.seed > 100'000 && options.seed % 3 == 0;
   for (const auto& [name, value] : options.differs.set)
     out.sharing = name == "sharing" ? value == "1" : out.sharing;
-  if (out.sharing)
+  out.balance = options.seed > 1'000'000 && options.seed % 31 < 4;
+  for (const auto& [name, value] : options.differs.set)
+    out.balance = name == "balance" ? value == "1" : out.balance;
+  if (out.sharing || out.balance)
     out.add_new_builds();
   for (const auto& [name, value] : options.differs.set)
     if (!out.set(name, value))

@@ -90,6 +90,7 @@ struct sim_context {
     leases.reaped_at_once = how.reaped_at_once;
     leases.gather_for = how.gather_for;
     leases.busy_from = 4;
+    leases.rebalance_after = std::chrono::milliseconds{how.balance ? 100 : 0};
     leases.clock_speed = 5; // So that probations and quarantines end within a run.
     // As few, so that other inputs come between those that are of one kind.
     leases.names_at_once = how.reaped_at_once;

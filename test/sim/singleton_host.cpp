@@ -304,6 +304,8 @@ void singleton_host::spawn(const registry::start_singleton& order) {
   const auto [times, is_first] = times_.try_emplace(key, draw_times());
   if (always_on_.contains(key))
     times->second.idle_timeout = {}; // The public API refuses the two together.
+  if (all_.how.balance && all_.calm && order.spec.type == calling_type)
+    times->second.idle_timeout = {}; // The balance_trial counts them when all is at rest.
   if (all_.how.poison_percent != 0 && name == singleton_name(0)
       && random_.chance(all_.how.poison_percent))
     home_.later(draw(random_, 0us, all_.how.hold), [this, id] { crash_process(id); });

@@ -20,6 +20,8 @@ struct stats {
   std::uint64_t blackouts = 0;
   std::uint64_t load_trials = 0;
   std::uint64_t deploy_trials = 0;
+  std::uint64_t balance_trials = 0;
+  std::uint64_t automatic_moves = 0;
   std::uint64_t passages = 0;
   std::uint64_t forgeries = 0;
   std::uint64_t disk_errors = 0;
@@ -88,6 +90,8 @@ struct stats {
     f("blackouts", self.blackouts);
     f("load_trials", self.load_trials);
     f("deploy_trials", self.deploy_trials);
+    f("balance_trials", self.balance_trials);
+    f("automatic_moves", self.automatic_moves);
     f("passages", self.passages);
     f("forgeries", self.forgeries);
     f("disk_errors", self.disk_errors);

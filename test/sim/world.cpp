@@ -6,6 +6,7 @@
 #include <stdexcept>
 
 #include "libpaxtor/base/check.hpp"
+#include "test/sim/balance_trial.hpp"
 #include "test/sim/deploy_trial.hpp"
 #include "test/sim/describe.hpp"
 #include "test/sim/election_trial.hpp"
@@ -171,6 +172,10 @@ void world::calm() {
   if (!all_.judge.closed() && all_.how.load) {
     load_trial{all_, processes_, random_.fork()}.run(since);
     run_until("unloaded", patience(all_.how), [this] { return missing_progress(); });
+  }
+  if (!all_.judge.closed() && all_.how.balance) {
+    balance_trial{all_, processes_, links_, random_.fork()}.run(since);
+    run_until("balanced", patience(all_.how), [this] { return missing_progress(); });
   }
   if (all_.judge.closed())
     return;
@@ -354,6 +359,7 @@ void world::count() {
     c.entries_judged += cluster.log.judged().applied_count();
     c.answers_checked += cluster.log.judged().reads().checked();
     c.deadlocks += cluster.log.judged().deadlocks();
+    c.automatic_moves += cluster.log.balance().moves();
   }
   c.row_effects = all_.rows.effects_checked();
   c.requests_given_up = all_.rows.given_up();
