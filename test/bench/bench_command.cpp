@@ -474,6 +474,7 @@ Example:
   paxtor bench distance
   paxtor bench recovery --locks 100000
   paxtor bench scale --part names
+  paxtor bench balance
   paxtor bench overload
   paxtor bench handles
   paxtor bench follow --part latency,lag)");
@@ -522,6 +523,7 @@ Example:
   add_bench_shell(app, line);
   add_bench_recovery(app, line);
   add_bench_scale(app, line);
+  add_bench_balance(app, line);
   add_bench_overload(app, line);
   add_bench_handles(app, line);
   add_bench_follow(app, line);

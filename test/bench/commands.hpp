@@ -15,6 +15,7 @@ void add_bench_leader(CLI::App& app, command_line& line);
 void add_bench_shell(CLI::App& app, command_line& line);
 void add_bench_recovery(CLI::App& app, command_line& line);
 void add_bench_scale(CLI::App& app, command_line& line);
+void add_bench_balance(CLI::App& app, command_line& line);
 void add_bench_overload(CLI::App& app, command_line& line);
 void add_bench_handles(CLI::App& app, command_line& line);
 void add_bench_follow(CLI::App& app, command_line& line);

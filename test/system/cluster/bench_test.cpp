@@ -37,6 +37,18 @@ TEST_CASE("bench: voters with data directories, which are gone afterwards") {
   CHECK(empty(files));
 }
 
+TEST_CASE("bench: new hosts get their share under load, with no command and no failed request") {
+  const marked mark;
+  const auto result = mark.run({"bench", "balance", "--part", "load", "--keys", "32", "--seconds",
+                                "0.1", "--ttl", "20s", "--json"},
+                               {}, 5 * in_time);
+  REQUIRE_MESSAGE(result.status == 0, result.err);
+  const auto last = result.json()["load"].at(2);
+  CHECK(last["hosts"] == 8);
+  CHECK(last["least_moves"] == 16);
+  CHECK(last["moves"] > 0);
+}
+
 TEST_CASE("bench: the bank's rows say what a request costs") {
   const marked mark;
   const auto result =
