@@ -11,7 +11,8 @@
 
 #include "actors/durable/argument_check.hpp"
 #include "actors/durable/durable_core.hpp"
-#include "actors/durable/json_caller.hpp"
+#include "actors/durable/json_messages.hpp"
+#include "actors/durable/json_request.hpp"
 #include "libpaxtor/base/cbor.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"

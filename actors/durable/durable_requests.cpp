@@ -8,7 +8,7 @@
 #include <paxtor/error.hpp>
 
 #include "actors/durable/durable_core.hpp"
-#include "actors/durable/json_caller.hpp"
+#include "actors/durable/json_messages.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/paxos/visit.hpp"
 #include "net/caf/bytes/arguments.hpp"

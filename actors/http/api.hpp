@@ -17,7 +17,7 @@
 
 #include <paxtor/cluster.hpp>
 
-#include "actors/durable/json_caller.hpp"
+#include "actors/node/json_caller.hpp"
 #include "actors/http/exchange.hpp"
 
 namespace paxtor::http {

@@ -5,7 +5,7 @@
 
 #include <paxtor/durable.hpp>
 
-#include "actors/durable/json_caller.hpp"
+#include "actors/durable/json_messages.hpp"
 #include "test/actors/nodes.hpp"
 #include "test/actors/puppet.hpp"
 

@@ -13,7 +13,7 @@
 
 #include "actors/client/call.hpp"
 #include "actors/common/instance_state.hpp"
-#include "actors/durable/json_caller.hpp"
+#include "actors/node/json_caller.hpp"
 #include "actors/node/cluster_activity.hpp"
 #include "actors/node/cluster_report.hpp"
 #include "net/caf/runtime/error_marks.hpp"

@@ -1,4 +1,4 @@
-#include "actors/durable/json_caller.hpp"
+#include "actors/node/json_caller.hpp"
 
 #include <algorithm>
 #include <string>

@@ -18,32 +18,10 @@
 #include <paxtor/cluster.hpp>
 #include <paxtor/message_type.hpp>
 
+#include "actors/durable/json_messages.hpp"
 #include "actors/durable/json_request.hpp"
 
 namespace paxtor::actors {
-
-/// The request is (json_call_atom, call, argument, idempotency key or ""). The reply is
-/// (json_call_atom, a json_reply_kind, an errc, text), or an error. Both numbers are std::uint32_t.
-using json_call_atom = detail::atom<"pxJsonCall">;
-
-/// Nodes of different releases send these numbers. Each also covers earlier tries with the same
-/// idempotency key, because the host has looked for its receipt.
-enum class json_reply_kind : std::uint8_t {
-  value = 0,
-  /// The handler has returned an error.
-  error = 1,
-  /// The handler has run, and there is no reply of the declared type. With a code, this is a repeat
-  /// whose reply was not kept. A node of 0.3.0 ignores the code, and so also says `done`.
-  wrong_reply = 2,
-  /// There is no such handler, or it has failed and was undone. A code names a limit.
-  not_handled = 3,
-  /// The idempotency key belongs to a different request.
-  reused_key = 4,
-};
-
-/// In the place of the errc: the text begins with the code of `make_app_error`, which ends at the
-/// first colon. A node of 0.3.0 reads only the lowest byte, which is errc::none.
-inline constexpr std::uint32_t app_error_number = 0x100;
 
 /// Blocks its callers. Thread-safe.
 class json_caller {
