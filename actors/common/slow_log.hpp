@@ -12,6 +12,10 @@
 
 namespace paxtor::actors {
 
+/// Begins the `message` of a job's record. Its wait for a thread counts as `mailbox_ms`, and its
+/// run as `handler_ms`, so nodes of earlier releases show it too.
+inline constexpr const char* slow_job_prefix = "the job ";
+
 /// It has no content of a message, so everybody who may see keys may see it.
 struct slow_request {
   std::string key; ///< canonical
@@ -30,7 +34,10 @@ struct slow_request {
     return start_ms + mailbox_ms + handler_ms + save_ms;
   }
   /// True if it has spent most of its time in its singleton's own code, and not in waiting.
-  [[nodiscard]] bool is_cause() const { return start_ms + handler_ms >= mailbox_ms + save_ms; }
+  /// A job holds up no request, so jobs that are always slow do not push out a slow handler.
+  [[nodiscard]] bool is_cause() const {
+    return start_ms + handler_ms >= mailbox_ms + save_ms && !message.starts_with(slow_job_prefix);
+  }
 
   /// Its numbers, under the names that they have in the log and in JSON.
   [[nodiscard]] auto figures() const {

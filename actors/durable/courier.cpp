@@ -219,12 +219,21 @@ std::optional<problem> courier::start_job(const std::string& lane,
       return problem{actors::text_of_exception()};
     }
   };
+  using clock = actors::type_meter::clock;
+  auto timed_run = [run = std::move(run), meter = meter_, key = std::string{core_->context().key()},
+                    name = next.name, submitted = clock::now()] {
+    const auto began = clock::now();
+    auto outcome = run();
+    meter->record_slow(key, actors::slow_job_prefix + ("'" + name + "'"),
+                       {.mailbox = began - submitted, .handler = clock::now() - began});
+    return outcome;
+  };
   auto on_end = [instance = self_->address(), lane, id = next.id,
                  name = next.name](result<caf::message> outcome) {
     tell_end_of_try(instance, actors::job_ended{lane, id, name, std::move(outcome)});
   };
   if (!setup.jobs->submit(self_->system(), id_in_pool(next.id),
-                          {std::move(run), std::move(on_end)}))
+                          {std::move(timed_run), std::move(on_end)}))
     return problem{"its host cannot start a thread: raise the process limit"};
   submitted_jobs_.insert(next.id);
   return std::nullopt;

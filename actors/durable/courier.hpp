@@ -22,6 +22,7 @@
 #include <paxtor/durable.hpp>
 
 #include "actors/common/instance_state.hpp"
+#include "actors/common/type_meter.hpp"
 #include "actors/durable/ack_errand.hpp"
 #include "actors/durable/save_messages.hpp"
 #include "libpaxtor/session/durable/turn.hpp"
@@ -42,7 +43,8 @@ public:
         core_(&core),
         post_(start.post),
         agent_(start.agent),
-        reports_(start.reports) {}
+        reports_(start.reports),
+        meter_(start.meters->at(start.type)) {}
 
   // The calls of durable_actor. They throw state_error.
   /// `message` has only its receiver.
@@ -112,6 +114,7 @@ private:
   std::shared_ptr<const actors::message_post> post_;
   caf::actor_addr agent_;
   std::shared_ptr<actors::report_budget> reports_;
+  std::shared_ptr<actors::type_meter> meter_;
   /// Shared, because a handler may replace itself.
   std::map<std::string, std::shared_ptr<answer_handlers>> answer_handlers_;
   std::string answer_id_;

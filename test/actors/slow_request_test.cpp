@@ -1,6 +1,7 @@
 // The records of slow requests: their bounds, and where they say that the time has gone.
 
 #include <algorithm>
+#include <atomic>
 #include <string>
 #include <vector>
 
@@ -29,6 +30,17 @@ void nap(self_ptr) {
   std::this_thread::sleep_for(1100ms);
 }
 
+std::atomic<bool> job_has_begun = false;
+std::atomic<bool> job_may_go_on = true;
+
+caf::expected<int> nap_job(const paxtor::once&, int naps) {
+  job_has_begun = true;
+  (void)eventually([] { return job_may_go_on.load(); });
+  for (int i = 0; i < naps; ++i)
+    nap(nullptr);
+  return naps;
+}
+
 [[maybe_unused]] const bool types_known = [] {
   more_types().push_back([](caf::actor_system_config& cfg) {
     paxtor::add_durable_type(cfg, "timed", [](durable_int* self) {
@@ -37,6 +49,13 @@ void nap(self_ptr) {
       self->on_alarm([self](paxtor::wall_time) { nap(self); });
       return puppet(self);
     });
+    const auto with_jobs = [](durable_int* self) {
+      self->on_answer(
+        "nap", [] {}, [](const caf::error&) {});
+      return puppet(self);
+    };
+    paxtor::add_durable_type(cfg, "timed-jobs", with_jobs,
+                             {.jobs = {{"nap", nap_job}}, .job_threads = 1});
   });
   return true;
 }();
@@ -242,6 +261,31 @@ TEST_CASE_FIXTURE(timed_stage,
                 actor->quit(caf::exit_reason::kill); // CAF's own, which does not wait for the save.
               }).ok());
   record_of("dies", &slow_request::handler_ms);
+}
+
+TEST_CASE_FIXTURE(timed_stage, "slow request: a job has a record, with its wait for a thread") {
+  const auto run_job = [&](const char* key, int naps) {
+    const auto singleton = host.api.name(key, "timed-jobs");
+    REQUIRE(ask(singleton, [naps](self_ptr actor) {
+              dynamic_cast<durable_int&>(*actor).run_job("nap", naps);
+            }).ok());
+    REQUIRE(ask(singleton).ok()); // The turn that has submitted the job is over.
+  };
+  job_has_begun = job_may_go_on = false;
+  run_job("runs", 1);
+  REQUIRE(eventually([] { return job_has_begun.load(); }));
+  run_job("waits", 0);
+  job_may_go_on = true;
+  CHECK(record_of("runs", &slow_request::handler_ms).message == "the job 'nap'");
+  CHECK(record_of("waits", &slow_request::mailbox_ms).message == "the job 'nap'");
+}
+
+TEST_CASE("slow log: slow jobs do not push out a slow handler") {
+  slow_log records;
+  records.add({.key = "0", .message = "(int)", .handler_ms = 1000});
+  for (std::size_t i = 0; i < 2 * slow_log::max_per_period; ++i)
+    records.add({.key = std::to_string(i), .message = "the job 'pay'", .handler_ms = 9000});
+  CHECK(std::ranges::count(records.end_period(0).records, "(int)", &slow_request::message) == 1);
 }
 
 } // namespace slow_request_test
