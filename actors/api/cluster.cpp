@@ -13,7 +13,6 @@
 #include "actors/client/call.hpp"
 #include "actors/common/limits.hpp"
 #include "actors/durable/once_relay.hpp"
-#include "actors/durable/type_tags.hpp"
 #include "actors/singleton/singleton_proxy.hpp"
 #include "actors/node/self_drain.hpp"
 #include "net/caf/runtime/types.hpp"
@@ -64,21 +63,6 @@ caf::actor no_thread(caf::actor_system& sys) {
 }
 
 } // namespace detail
-
-caf::expected<member_list> actors::members_with_type_tags(caf::actor_system& sys,
-                                                          const cluster& asker,
-                                                          std::chrono::milliseconds deadline) {
-  auto body = *detail::members_call({.deadline = deadline}).body;
-  body.wants_type_tags = true;
-  caf::expected<member_list> result{member_list{}};
-  // Hidden: an actor system that ends does not wait for it.
-  caf::scoped_actor self{sys, true};
-  const detail::call call{std::make_shared<const detail::call_body>(std::move(body))};
-  detail::call_sender::send(asker, self, call)
-    .receive([&](const member_list& nodes) { result = nodes; },
-             [&](const caf::error& error) { result = error; });
-  return result;
-}
 
 caf::actor cluster::agent(caf::actor_system& asking) const {
   auto result = impl_ ? impl_->agent() : caf::actor{};

@@ -34,8 +34,10 @@ void module::stop_node() {
     door.swap(http_);
   }
   // Requests that wait for an answer get one when the node stops.
-  if (last)
+  if (last) {
+    last->expect_exit();
     last->stop();
+  }
 }
 
 module* module::of(caf::actor_system& sys) {
@@ -57,8 +59,10 @@ std::shared_ptr<node> module::current() const {
 
 caf::error module::drain_on_sigterm(std::shared_ptr<node> joined, std::chrono::milliseconds grace) {
   try {
-    sigterm_ = std::make_unique<sigterm_watch>(
-      [joined = std::move(joined), grace] { (void)drain_and_leave(*joined, grace); });
+    sigterm_ = std::make_unique<sigterm_watch>([joined = std::move(joined), grace] {
+      joined->expect_exit();
+      (void)drain_and_leave(*joined, grace);
+    });
     return {};
   } catch (const std::system_error& ex) {
     return make_error(errc::cannot_open, std::string{"cannot wait for SIGTERM: "} + ex.what());

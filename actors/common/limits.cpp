@@ -125,6 +125,11 @@ std::size_t max_links() {
   return std::min<rlim_t>(most, files.rlim_cur / descriptors_for_link);
 }
 
+std::size_t descriptors_beside_links() {
+  const std::size_t files = soft_limit(RLIMIT_NOFILE);
+  return files - std::min(files, 2 * max_links());
+}
+
 void raise_descriptors() {
   const rlim_t enough = net::hub_options{}.max_links * descriptors_for_link;
   rlimit files{};

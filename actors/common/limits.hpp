@@ -31,6 +31,9 @@ inline constexpr std::size_t node_threads = 20;
 /// descriptors. The rest is for voters: clients must never keep them apart.
 [[nodiscard]] std::size_t max_links();
 
+/// The descriptors that this process may open beside those of `max_links` and their guardians.
+[[nodiscard]] std::size_t descriptors_beside_links();
+
 /// For a program that is a node and nothing else: lets it open as many descriptors as links can
 /// need, if the system allows that. Shells and service managers give 1,024 at first.
 void raise_descriptors();

@@ -40,13 +40,15 @@ result<actors::release_policies> actors::policies_for(const std::string& written
   }
   const bool knows_0_5 = release == 0 || release >= release_number(0, 5);
   const bool knows_0_6 = release == 0 || release >= release_number(0, 6);
-  return release_policies{knows_0_5,
-                          knows_0_5,
-                          knows_0_5,
-                          knows_0_6,
-                          knows_0_6,
-                          release >= release_number(0, 7),
-                          release != release_number(0, 6)};
+  const bool knows_0_8 = release == 0 || release >= release_number(0, 8);
+  return release_policies{.handle_is_sender = knows_0_5,
+                          .app_errors_refuse = knows_0_5,
+                          .feed_omits_values = knows_0_5,
+                          .waits_for_all_work = knows_0_6,
+                          .mailboxes_follow_memory = knows_0_6,
+                          .refuses_catch_all = release >= release_number(0, 7),
+                          .reset_keeps_owners = release != release_number(0, 6),
+                          .keeps_http_connections = knows_0_8};
 }
 
 } // namespace paxtor

@@ -29,6 +29,8 @@ struct release_policies {
   /// After a reset, the actors that the peer has kept stay while this node has a lock owner. Only
   /// 0.6 ended them: earlier releases kept each actor whose handle they had sent.
   bool reset_keeps_owners = true;
+  /// The connection of an HTTP call stays open, and a process that stops closes that port early.
+  bool keeps_http_connections = true;
 };
 
 /// `written_for` is that node option. If it is empty, the version counts that the program has asked

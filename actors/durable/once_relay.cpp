@@ -48,6 +48,21 @@ void send_hint(const caf::strong_actor_ptr& target, std::string hint, net::execu
 
 } // namespace
 
+session::once_caller::step step_after_reply(session::once_caller& rules, const caf::error& error,
+                                            bool caller_waits) {
+  const auto mark = net::mark_of(error);
+  if (mark == net::error_mark::lost_reply)
+    return session::once_caller::on_reply_lost();
+  if (mark == net::error_mark::no_room_for_key)
+    return rules.on_no_room(net::deadline_now(), caller_waits);
+  return rules.on_reply(net::deadline_now(), code_of(error), caller_waits);
+}
+
+caf::error may_have_been_done(const std::string& why) {
+  return make_error(errc::outcome_unknown, "the request may have been carried out, and " + why
+                                             + ": check before you resend it");
+}
+
 once_relay::once_relay(caf::actor_config& cfg) : net::passive_actor(cfg), keys_(random_caller()) {}
 
 std::string once_relay::expect(caf::strong_actor_ptr target, const term* singleton,
@@ -84,8 +99,21 @@ caf::mailbox_element_ptr once_relay::make_post(caf::message request,
   if (closed_)
     return nullptr;
   const auto id = ++last_post_ | post_id_mark;
-  posts_.emplace(id, std::move(done));
+  posts_.emplace(id, open_post{std::move(done)});
   return net::make_element(ctrl(), id_of_try(id), std::move(request));
+}
+
+void once_relay::ask(const caf::strong_actor_ptr& target, caf::message request, time_point deadline,
+                     std::function<void(caf::message)> done) {
+  std::unique_lock guard{mutex_};
+  if (closed_) {
+    guard.unlock();
+    return done(caf::make_message(make_error(errc::not_joined, "this node has left the cluster")));
+  }
+  const auto id = ++last_post_ | post_id_mark;
+  posts_.emplace_hint(posts_.end(), id, open_post{std::move(done), deadline, true});
+  guard.unlock();
+  target->enqueue(net::make_element(ctrl(), id_of_try(id), std::move(request)), nullptr);
 }
 
 bool once_relay::on_post_reply(std::uint64_t id, caf::message& reply) {
@@ -95,7 +123,7 @@ bool once_relay::on_post_reply(std::uint64_t id, caf::message& reply) {
   const auto posted = posts_.extract(id);
   guard.unlock();
   if (posted)
-    posted.mapped()(std::move(reply));
+    posted.mapped().done(std::move(reply));
   return true;
 }
 
@@ -110,9 +138,11 @@ void once_relay::take(caf::mailbox_element_ptr element, net::executor* context) 
 }
 
 time_point once_relay::deadline_of(caf::message_id id) {
-  if ((id.integer_value() & post_id_mark) != 0)
-    return session::no_deadline;
   const std::lock_guard guard{mutex_};
+  if ((id.integer_value() & post_id_mark) != 0) {
+    const auto posted = posts_.find(id.request_id().integer_value() & ~net::call_id_mark);
+    return posted != posts_.end() ? posted->second.deadline : session::no_deadline;
+  }
   const auto open = calls_.find(id.integer_value() & call_number_mask);
   return open != calls_.end() ? open->second.rules.deadline() : session::no_deadline;
 }
@@ -176,9 +206,7 @@ void once_relay::on_reply(caf::mailbox_element& element, net::executor* context)
     return;
   const auto error =
     reply.match_elements<caf::error>() ? reply.get_as<caf::error>(0) : caf::error{};
-  const auto code = code_of(error);
-  const auto mark = net::mark_of(error);
-  const bool no_room = mark == net::error_mark::no_room_for_key;
+  const bool no_room = net::mark_of(error) == net::error_mark::no_room_for_key;
   const auto number = id & call_number_mask;
   std::unique_lock guard{mutex_};
   const auto found = calls_.find(number);
@@ -187,9 +215,7 @@ void once_relay::on_reply(caf::mailbox_element& element, net::executor* context)
     return;
   auto& open = found->second;
   const bool caller_waits = open.caller && !net::has_ended(open.caller.get());
-  const auto step = mark == net::error_mark::lost_reply ? session::once_caller::on_reply_lost()
-                    : no_room ? open.rules.on_no_room(net::deadline_now(), caller_waits)
-                              : open.rules.on_reply(net::deadline_now(), code, caller_waits);
+  const auto step = step_after_reply(open.rules, error, caller_waits);
   if (const auto* retry = std::get_if<session::once_caller::retry>(&step)) {
     ++open.try_number;
     auto hints = no_room && open.unsent_key.empty()
@@ -227,8 +253,7 @@ void once_relay::retry_after(std::uint64_t number, duration pause) {
 void once_relay::give_up(const call& open, const std::string& why, net::executor* context) {
   if (!open.caller)
     return;
-  auto error = make_error(errc::outcome_unknown, "the request may have been carried out, and " + why
-                                                   + ": check before you resend it");
+  auto error = may_have_been_done(why);
   open.caller->enqueue(
     net::make_element(nullptr, open.id.response_id(), caf::make_message(std::move(error))),
     context);
@@ -252,13 +277,17 @@ void once_relay::refuse_requests_of(const net::actor_set& callers) {
 
 void once_relay::close() {
   std::map<std::uint64_t, call> refused;
+  std::map<std::uint64_t, open_post> posts;
   {
     const std::lock_guard guard{mutex_};
     if (std::exchange(closed_, true))
       return;
     refused.swap(calls_);
-    posts_.clear();
+    posts.swap(posts_);
   }
+  for (const auto& [id, posted] : posts)
+    if (posted.outlives_node)
+      posted.done(caf::make_message(may_have_been_done("this node has left the cluster")));
   for (const auto& [number, open] : refused)
     give_up(open, "this node has left the cluster", nullptr);
   cleanup(caf::exit_reason::user_shutdown, nullptr);

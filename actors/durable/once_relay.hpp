@@ -25,6 +25,12 @@
 
 namespace paxtor::actors {
 
+/// Tells `rules` how a try has ended. `error` is empty if its reply has values.
+[[nodiscard]] session::once_caller::step
+step_after_reply(session::once_caller& rules, const caf::error& error, bool caller_waits);
+/// errc::outcome_unknown. `why` is as in "its last try failed".
+[[nodiscard]] caf::error may_have_been_done(const std::string& why);
+
 /// Passes a request on to its singleton, sends it again when session::once_caller says so, and
 /// passes the reply back. It runs on the threads of its senders.
 ///
@@ -47,6 +53,10 @@ public:
   /// The same, but the caller must deliver or refuse the request. Null: the node has left.
   [[nodiscard]] caf::mailbox_element_ptr make_post(caf::message request,
                                                    std::function<void(caf::message)> done);
+  /// As `post`, for a caller that is no actor. The try has a deadline, and `done` is also called if
+  /// the node leaves.
+  void ask(const caf::strong_actor_ptr& target, caf::message request, time_point deadline,
+           std::function<void(caf::message)> done);
 
   void take(caf::mailbox_element_ptr element, net::executor* context) override;
   [[nodiscard]] time_point deadline_of(caf::message_id id) override;
@@ -75,6 +85,12 @@ private:
     std::uint8_t try_number = 0;
   };
 
+  struct open_post {
+    std::function<void(caf::message)> done;
+    time_point deadline = session::no_deadline;
+    bool outlives_node = false;
+  };
+
   /// Returns the hint for its singleton. REQUIRES: the mutex is held.
   [[nodiscard]] std::string close_key(const call& open);
   /// False: the reply is not for `post`.
@@ -88,7 +104,7 @@ private:
   std::mutex mutex_;
   std::map<std::uint64_t, call> calls_;
   std::map<caf::actor_id, std::uint64_t> keyless_calls_;
-  std::map<std::uint64_t, std::function<void(caf::message)>> posts_;
+  std::map<std::uint64_t, open_post> posts_;
   std::uint64_t last_post_ = 0;
   session::drawn_keys keys_;
   bool closed_ = false;

@@ -13,13 +13,13 @@
 #include <paxtor/error.hpp>
 
 #include "actors/common/typed_time.hpp"
-#include "actors/http/call_route.hpp"
 #include "actors/http/change_stream.hpp"
 #include "actors/http/event_stream.hpp"
 #include "actors/http/key_lists.hpp"
 #include "actors/http/state_view.hpp"
 #include "actors/node/cluster_activity.hpp"
 #include "actors/node/cluster_report.hpp"
+#include "actors/node/json_caller.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
 
@@ -39,20 +39,10 @@ reply shown(const json& what) {
   return {200, "application/json", printable_json(json_text(what)) + "\n"};
 }
 
-int status_of(errc code) {
-  switch (code) {
-    case errc::invalid:
-      return 400;
-    case errc::forbidden:
-      return 403;
-    case errc::timed_out:
-      return 504;
-    case errc::not_joined:
-    case errc::overloaded:
-      return 503;
-    default:
-      return 500;
-  }
+/// Counts a stream until the last copy of the result is gone. Null: `most` are open.
+std::shared_ptr<void> take_stream_place(const std::shared_ptr<std::atomic<int>>& open, int most) {
+  const std::shared_ptr<void> place{open.get(), [open](void*) { --*open; }};
+  return open->fetch_add(1) < most ? place : nullptr;
 }
 
 reply refusal_of(const caf::error& why) {
@@ -152,6 +142,22 @@ bool add_edges(const lock_report& from, json& edges) {
 
 } // namespace
 
+int status_of(errc code) {
+  switch (code) {
+    case errc::invalid:
+      return 400;
+    case errc::forbidden:
+      return 403;
+    case errc::timed_out:
+      return 504;
+    case errc::not_joined:
+    case errc::overloaded:
+      return 503;
+    default:
+      return 500;
+  }
+}
+
 api::api(caf::actor_system& sys, cluster door, std::string cluster_name)
     : sys_(sys), door_(std::move(door)), cluster_name_(std::move(cluster_name)) {}
 
@@ -227,17 +233,9 @@ reply api::answer(std::string_view path, const request& what) {
                  "there is no such route under /api/v1/; the routes are " + join_text(pages, ", "));
 }
 
-reply api::call(const request& what) {
-  const auto wanted = read_call(what);
-  if (!wanted)
-    return refusal(what, 400, wanted.why());
-  const auto result = caller_.call(*wanted);
-  return {result.status, "application/json", actors::json_line_of(result) + "\n"};
-}
-
 reply api::calls(const std::string&, const request&) {
   return within_limit([this] {
-    const auto offers = caller_.list(question_patience);
+    const auto offers = actors::list_offered_calls(sys_, door_, question_patience);
     if (!offers)
       return refusal_of(offers.error());
     auto calls = json::array();
@@ -313,22 +311,17 @@ reply api::state(const std::string& key, const request& what) {
     });
 }
 
-// The server bounds these requests, because each may stay as a stream.
 reply api::changes(const std::string&, const request& what) {
   follow_options which{parameter(what, "type"), parameter(what, "prefix")};
   if (what.query.contains("key"))
     which.key = key::from_user(parameter(what, "key"));
   which.after = what.last_event_id.empty() ? parameter(what, "after") : what.last_event_id;
-  change_stream feed{sys_, door_, which, what.wants_events};
-  const auto& page = feed.first_page();
-  // A stream says that its cluster was replaced in the same way at its start as later on.
-  const bool is_replaced = page.error == errc::wrong_cluster;
-  // An EventSource comes back only after a 503.
-  if (page.error != errc::none && !(is_replaced && what.wants_events))
-    return refusal(page.ended && !is_replaced ? status_of(page.error) : 503, page.problem);
-  if (!what.wants_events)
-    return shown(page);
-  return {200, "text/event-stream", {}, std::move(feed)};
+  const auto place = take_stream_place(feeds_, max_open_feeds);
+  if (!place)
+    return refusal(503, "too many concurrent requests: try again in a second");
+  return {.stream = [this, which, streams = what.wants_events, place](const responder& client) {
+    return std::make_unique<change_stream>(client, sys_, door_, which, streams, place);
+  }};
 }
 
 // Each list is a range of keys, so the cost does not depend on how many keys there are.
@@ -420,14 +413,14 @@ reply api::events(const std::string&, const request& what) {
   std::uint64_t latest = 0;
   if (const auto fault = read_number(what, "latest", latest); !fault.empty())
     return refusal(400, fault);
-  if (streams_->fetch_add(1) >= max_streams) {
-    --*streams_;
+  const auto place = take_stream_place(streams_, max_streams);
+  if (!place)
     return refusal(
       503, std::to_string(max_streams)
              + " event streams are open, which is the limit: close one, or ask another node");
-  }
-  const std::shared_ptr<void> place{nullptr, [all = streams_](void*) { --*all; }};
-  return {200, "text/event-stream", {}, event_stream{sys_, door_, from, latest, place}};
+  return {.stream = [this, from, latest, place](const responder& client) {
+    return std::make_unique<event_stream>(client, door_, from, latest, place);
+  }};
 }
 
 reply api::at_a_glance(const std::string&, const request&) {

@@ -17,7 +17,6 @@
 
 #include <paxtor/cluster.hpp>
 
-#include "actors/node/json_caller.hpp"
 #include "actors/http/exchange.hpp"
 
 namespace paxtor::http {
@@ -25,10 +24,15 @@ namespace paxtor::http {
 /// Questions to the cluster at one time. More are told to come again, so that a cluster without a
 /// leader leaves threads for whoever asks whether this process lives.
 inline constexpr std::ptrdiff_t max_questions = 8;
-/// Streams of events at one time, each with a thread of its own.
+/// Streams of events at one time.
 inline constexpr int max_streams = 16;
+/// Pages and streams of the feed of changes at one time.
+inline constexpr int max_open_feeds = 256;
 /// Until the cluster must have answered: longer than a change of leader takes.
 inline constexpr std::chrono::milliseconds question_patience{5000};
+
+/// The HTTP status for a query's error.
+[[nodiscard]] int status_of(errc code);
 
 /// Thread-safe.
 class api {
@@ -37,14 +41,13 @@ public:
   api(caf::actor_system& sys, cluster door, std::string cluster_name);
 
   /// `path`: behind "/api/v1/". Answers are the structs of <paxtor/reports.hpp> as JSON.
+  /// It blocks, except for the routes "events" and "changes".
   [[nodiscard]] reply answer(std::string_view path, const request& what);
-
-  /// Answers the POST of a call. The caller has checked the client's right to it.
-  [[nodiscard]] reply call(const request& what);
 
   /// `yes` if more than half of the voters have stored that they are the voters (L6), else a
   /// refusal. Asks the leader until that has been so once.
   [[nodiscard]] reply once_voters_are_stored(const reply& yes);
+  [[nodiscard]] bool are_voters_stored() const { return voters_stored_; }
 
 private:
   /// `rest`: of the path, behind the page's name.
@@ -87,12 +90,12 @@ private:
 
   caf::actor_system& sys_;
   const cluster door_;
-  actors::json_caller caller_{sys_, door_};
   const std::string cluster_name_;
   std::counting_semaphore<max_questions> questions_{max_questions};
   std::atomic<bool> voters_stored_ = false;
   /// Streams may outlive this.
   std::shared_ptr<std::atomic<int>> streams_ = std::make_shared<std::atomic<int>>(0);
+  std::shared_ptr<std::atomic<int>> feeds_ = std::make_shared<std::atomic<int>>(0);
 };
 
 } // namespace paxtor::http

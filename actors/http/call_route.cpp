@@ -1,18 +1,19 @@
 #include "actors/http/call_route.hpp"
 
 #include <string>
+#include <utility>
 
 #include "libpaxtor/base/text.hpp"
 
 namespace paxtor::http {
 
-result<actors::json_request> read_call(const request& asked) {
+result<actors::json_request> read_call(request asked) {
   const auto path = asked.path.substr(call_prefix.size());
   const auto first_slash = path.find('/');
   const auto last_slash = path.rfind('/');
   const bool has_key_in_path = first_slash != last_slash;
   actors::json_request call{path.substr(0, first_slash), "", path.substr(last_slash + 1),
-                            asked.body, asked.idempotency_key};
+                            std::move(asked.body), std::move(asked.idempotency_key)};
   if (has_key_in_path)
     call.key = path.substr(first_slash + 1, last_slash - first_slash - 1);
   for (const auto& [name, value] : asked.query) {

@@ -16,6 +16,6 @@ inline constexpr std::chrono::seconds max_call_timeout{60};
 
 /// Reads TYPE/KEY/CALL or TYPE/CALL?key=KEY, and the timeout. It does not look into the body.
 /// REQUIRES: the path begins with `call_prefix`.
-[[nodiscard]] result<actors::json_request> read_call(const request& asked);
+[[nodiscard]] result<actors::json_request> read_call(request asked);
 
 } // namespace paxtor::http

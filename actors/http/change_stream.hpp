@@ -4,39 +4,33 @@
 /// The feed of changes over HTTP: as one page, or as server-sent events with a page in each.
 
 #include <memory>
-#include <optional>
 
+#include <caf/actor.hpp>
 #include <caf/actor_system.hpp>
-#include <caf/scoped_actor.hpp>
 
 #include <paxtor/cluster.hpp>
 
-#include "actors/http/exchange.hpp"
+#include "actors/http/responder.hpp"
 
 namespace paxtor::http {
 
-/// One client's feed, on the thread that writes to it. It takes the next page only when the client
-/// has taken the last one. Copies share the feed.
-class change_stream {
+/// One client's feed. It takes the next page only when the client has taken the last one. An actor
+/// turns the pages into text, which would take too long on the server's loop.
+class change_stream : public reply_stream {
 public:
-  /// Waits for the first page, or for the error in its place. Without `streams`, the feed ends
-  /// there, so the leader makes no second page.
-  change_stream(caf::actor_system& sys, const cluster& node, const follow_options& options,
-                bool streams);
+  /// Without `streams`, the feed ends with its first page, so the leader makes no second one.
+  /// `place` is kept until the stream ends.
+  change_stream(const responder& client, caf::actor_system& sys, const cluster& node,
+                const follow_options& options, bool streams, std::shared_ptr<void> place);
+  ~change_stream() override;
+  change_stream(const change_stream&) = delete;
+  change_stream& operator=(const change_stream&) = delete;
 
-  /// REQUIRES: nothing has been written yet.
-  [[nodiscard]] const change_list& first_page() const { return first_; }
-
-  /// Writes the next page, or waits a little for it. False: the stream has ended.
-  bool operator()(const writer& write);
+  void next() override;
 
 private:
-  /// None: nothing has come for a moment.
-  [[nodiscard]] std::optional<change_list> wait_for_page();
-
-  std::shared_ptr<caf::scoped_actor> reader_;
-  change_list first_;
-  bool begun_ = false;
+  caf::actor reader_;
+  std::shared_ptr<void> place_;
 };
 
 } // namespace paxtor::http

@@ -9,7 +9,9 @@
 
 #include <paxtor/error.hpp>
 
+#include "actors/common/limits.hpp"
 #include "actors/http/assets.hpp"
+#include "actors/http/call_route.hpp"
 #include "actors/http/metrics_page.hpp"
 #include "actors/node/node.hpp"
 #include "actors/roles/disk_watch.hpp"
@@ -34,10 +36,10 @@ reply file(std::string_view name) {
 }
 
 /// `option` names the address in errors.
-caf::error start_server(const std::string& option, intake_options options, handler answer,
+caf::error start_server(const std::string& option, server_options options,
                         std::unique_ptr<server>& out) {
   try {
-    out = std::make_unique<server>(std::move(options), std::move(answer));
+    out = std::make_unique<server>(std::move(options));
     return {};
   } catch (const std::runtime_error& ex) {
     return make_error(errc::cannot_open, option + ": its thread cannot be started: " + ex.what());
@@ -61,7 +63,7 @@ door::door(caf::actor_system& sys, std::string cluster_name)
     : sys_(sys), cluster_name_(std::move(cluster_name)) {}
 
 caf::error door::serve_all(const actors::plan& what) {
-  intake_options options;
+  server_options options;
   options.host = what.http->host;
   options.other_hosts = what.options.http_hosts;
   options.access = {what.options.http_calls, what.options.tls_names, what.options.cluster,
@@ -77,13 +79,21 @@ caf::error door::serve_all(const actors::plan& what) {
   if (options.listener.fd() < 0)
     return make_error(errc::cannot_open, "paxtor.http: " + why);
   address_ = to_string(where);
-  return start_server(
-    "paxtor.http", std::move(options), [this](const request& asked) { return answer(asked); },
-    server_);
+  options.room = capacity::for_descriptors(actors::descriptors_beside_links());
+  if (what.options.http_calls) {
+    max_calls_ = options.room.max_kept();
+    options.keeps_alive = what.policies.keeps_http_connections;
+  }
+  options.answer = [this](request asked, const responder& client) {
+    answer(std::move(asked), client);
+  };
+  options.refuse_calls = [this] { refuses_calls_ = true; };
+  options.end_calls = [this] { end_calls(); };
+  return start_server("paxtor.http", std::move(options), server_);
 }
 
 caf::error door::serve_probes(const net::endpoint& where) {
-  intake_options options;
+  server_options options;
   // Load balancers send whatever name they were given.
   options.any_host = true;
   std::string why;
@@ -91,46 +101,90 @@ caf::error door::serve_probes(const net::endpoint& where) {
   options.listener = net::open_listener(where, port, why);
   if (options.listener.fd() < 0)
     return make_error(errc::cannot_open, "paxtor.health: " + why);
-  return start_server(
-    "paxtor.health", std::move(options),
-    [this](const request& asked) { return answer_probe(asked); }, probe_server_);
+  options.answer = [this](const request& asked, const responder& client) {
+    answer_probe(asked, client);
+  };
+  return start_server("paxtor.health", std::move(options), probe_server_);
 }
 
-reply door::answer_probe(const request& asked) const {
+void door::answer_probe(const request& asked, const responder& client) const {
   if (asked.path == "/livez")
-    return live();
-  if (asked.path == "/readyz")
-    return ready(asked.query.contains("lease"));
-  return refusal(404, "this address serves only /livez and /readyz: see the option http");
+    return client.send(live());
+  if (asked.path != "/readyz")
+    return client.send(
+      refusal(404, "this address serves only /livez and /readyz: see the option http"));
+  bool needs_voters = false;
+  auto verdict = ready(asked.query.contains("lease"), needs_voters);
+  if (const auto routes = current_api(); needs_voters && !routes->are_voters_stored())
+    client.send_result_of([routes, verdict] { return routes->once_voters_are_stored(verdict); });
+  else
+    client.send(std::move(verdict));
 }
 
 void door::belongs_to(const std::shared_ptr<actors::node>& who) {
+  if (max_calls_ > 0)
+    who->on_finish_clients([this](auto end, bool exits) { server_->finish_calls(end, exits); });
   std::lock_guard guard{mutex_};
   node_ = who;
   api_ = std::make_shared<api>(sys_, cluster{who}, cluster_name_);
 }
 
-reply door::answer(const request& what) {
+std::shared_ptr<api> door::current_api() const {
+  std::lock_guard guard{mutex_};
+  return api_;
+}
+
+void door::answer(request what, const responder& client) {
   const std::string_view path{what.path};
   if (path == "/livez" || path == "/readyz")
-    return answer_probe(what);
+    return answer_probe(what, client);
   if (path == "/metrics")
-    return metrics();
+    return client.send_result_of([this] { return metrics(); });
   if (path == "/")
-    return file("index.html");
+    return client.send(file("index.html"));
   if (path.starts_with(assets_prefix))
-    return file(path.substr(assets_prefix.size()));
+    return client.send(file(path.substr(assets_prefix.size())));
   if (!path.starts_with(api_prefix))
-    return refusal(404,
-                   "there is no such page: try /, /metrics, /livez, /readyz or /api/v1/cluster");
-  std::shared_ptr<api> asked;
-  {
+    return client.send(
+      refusal(404, "there is no such page: try /, /metrics, /livez, /readyz or /api/v1/cluster"));
+  const auto routes = current_api();
+  if (!routes)
+    return client.send(refusal(what, 503, "this node is starting: try again in a second"));
+  if (what.is_call)
+    return call(std::move(what), client);
+  const auto query = [routes, what] {
+    return routes->answer(what.path.substr(api_prefix.size()), what);
+  };
+  if (path == feed_path || path == events_path)
+    client.send(query());
+  else
+    client.send_result_of(query);
+}
+
+void door::call(request what, const responder& client) {
+  using actors::call_outcome;
+  const auto send = [client](const actors::json_result& result) {
+    client.send({.status = result.status, .body = actors::json_line_of(result) + "\n"});
+  };
+  auto wanted = read_call(std::move(what));
+  if (!wanted)
+    return send({400, call_outcome::not_done, wanted.why()});
+  if (refuses_calls_)
+    return send({503, call_outcome::not_done,
+                 "this node stops, or has left the cluster: ask another node",
+                 to_string(errc::not_joined)});
+  if (!caller_) {
     std::lock_guard guard{mutex_};
-    asked = api_;
+    caller_.emplace(client.loop(), cluster{node_}, max_calls_);
   }
-  if (!asked)
-    return refusal(what, 503, "this node is starting: try again in a second");
-  return what.is_call ? asked->call(what) : asked->answer(path.substr(api_prefix.size()), what);
+  caller_->call(wanted.take(), send);
+}
+
+void door::end_calls() {
+  refuses_calls_ = true;
+  if (caller_)
+    caller_->give_up();
+  caller_.reset();
 }
 
 reply door::metrics() const {
@@ -155,10 +209,12 @@ reply door::live() const {
   return is_live();
 }
 
-reply door::ready(bool lease_only) const {
-  std::unique_lock guard{mutex_};
+reply door::ready(bool lease_only, bool& needs_voters) const {
+  std::lock_guard guard{mutex_};
   if (node_ && node_->leaving())
     return refusal(503, "this node has left the cluster: restart it");
+  if (node_ && node_->is_stopping())
+    return refusal(503, "this node stops: send requests to another node");
   if (const auto why = node_ ? node_->why_replaced() : std::string{}; !why.empty())
     return refusal(503, why);
   if (const auto why = node_ ? node_->why_io_stalled() : std::string{}; !why.empty())
@@ -180,11 +236,8 @@ reply door::ready(bool lease_only) const {
   if (self.awaits_vote())
     return refusal(503, "this voter's log is new, and it has no vote yet: the leader promotes it "
                         "once it has caught up; see 'paxtor members'");
-  if (!self.voters.voters.contains(self.voter))
-    return yes; // a standby
-  const auto asked = api_;
-  guard.unlock();
-  return asked->once_voters_are_stored(yes);
+  needs_voters = self.voters.voters.contains(self.voter); // Else it is a standby.
+  return yes;
 }
 
 } // namespace paxtor::http

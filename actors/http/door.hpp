@@ -5,6 +5,7 @@
 
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 
 #include <caf/actor_system.hpp>
@@ -14,6 +15,7 @@
 #include "actors/http/api.hpp"
 #include "actors/http/exchange.hpp"
 #include "actors/http/server.hpp"
+#include "actors/node/json_caller.hpp"
 
 namespace paxtor::actors {
 
@@ -45,10 +47,16 @@ private:
 
   [[nodiscard]] caf::error serve_all(const actors::plan& what);
   [[nodiscard]] caf::error serve_probes(const net::endpoint& where);
-  [[nodiscard]] reply answer_probe(const request& asked) const;
-  [[nodiscard]] reply answer(const request& what);
+  // These run on a server's loop.
+  void answer_probe(const request& asked, const responder& client) const;
+  void answer(request what, const responder& client);
+  void call(request what, const responder& client);
+  void end_calls();
   [[nodiscard]] reply live() const;
-  [[nodiscard]] reply ready(bool lease_only) const;
+  /// `needs_voters`: it is ready only once the voter set is stored.
+  [[nodiscard]] reply ready(bool lease_only, bool& needs_voters) const;
+
+  [[nodiscard]] std::shared_ptr<api> current_api() const;
   [[nodiscard]] reply metrics() const;
 
   caf::actor_system& sys_;
@@ -58,6 +66,11 @@ private:
   mutable std::mutex mutex_;
   std::shared_ptr<actors::node> node_;
   std::shared_ptr<api> api_;
+  /// 0: calls are off.
+  std::size_t max_calls_ = 0;
+  /// Only for the loop of `server_`.
+  std::optional<actors::json_caller> caller_;
+  bool refuses_calls_ = false;
   /// Last, so that they end first: they use the others.
   std::unique_ptr<server> server_;
   std::unique_ptr<server> probe_server_;

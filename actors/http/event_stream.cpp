@@ -2,10 +2,8 @@
 
 #include <algorithm>
 #include <charconv>
-#include <thread>
 #include <utility>
 
-#include <caf/scoped_actor.hpp>
 #include <nlohmann/json.hpp>
 
 #include <paxtor/error.hpp>
@@ -52,14 +50,16 @@ bool read_event_id(std::string_view text, event_options& out) {
   return false;
 }
 
-event_stream::event_stream(caf::actor_system& sys, cluster door, event_options from,
+event_stream::event_stream(responder client, cluster door, event_options from,
                            std::uint64_t latest, std::shared_ptr<void> place)
-    : sys_(sys),
-      door_(std::move(door)),
+    : client_(std::move(client)),
+      requests_(client_.loop(), std::move(door)),
+      pause_(client_.loop(), [this] { ask(); }),
       behind_(std::move(from)),
       latest_(latest),
       place_(std::move(place)) {
   behind_.deadline = question_patience;
+  client_.post({.type = "text/event-stream", .has_more = true});
 }
 
 std::string event_stream::take(const event_list& news) {
@@ -80,26 +80,26 @@ std::string event_stream::take(const event_list& news) {
   return result;
 }
 
-bool event_stream::operator()(const writer& write) {
+void event_stream::next() {
+  if (written_at_ == clock::time_point{})
+    ask();
+  else
+    pause_.set(clock::now() + look_every);
+}
+
+void event_stream::ask() {
   if (!begun_)
     behind_.limit = behind_.after_index != 0 ? events_at_once : std::max<std::uint64_t>(latest_, 1);
-  std::string text;
-  auto goes_on = true;
-  auto heard = false;
-  {
-    caf::scoped_actor self{sys_, true};
-    door_.events(self, behind_)
-      .receive(
-        [&](const event_list& news) {
-          text = take(news);
-          heard = true;
-        },
-        [&](const caf::error& why) {
-          // Without a leader just now: there will be one again.
-          const auto code = code_of(why);
-          goes_on = code == errc::timed_out || code == errc::overloaded;
-        });
-  }
+  requests_.ask<event_list>(detail::events_call(behind_),
+                            [this](const auto& news) { on_events(news); });
+}
+
+void event_stream::on_events(const caf::expected<event_list>& news) {
+  const bool heard = static_cast<bool>(news);
+  auto text = heard ? take(*news) : "";
+  // Without a leader just now: there will be one again.
+  const auto code = heard ? errc::none : code_of(news.error());
+  const bool goes_on = heard || code == errc::timed_out || code == errc::overloaded;
   const auto now = clock::now();
   const bool beats = text.empty() && now - written_at_ >= heartbeat_every;
   if (written_at_ == clock::time_point{})
@@ -113,13 +113,9 @@ bool event_stream::operator()(const writer& write) {
     begun_ = true;
     behind_.limit = events_at_once;
   }
-  if (!write(text))
-    return false;
   if (!text.empty())
     written_at_ = now;
-  if (goes_on)
-    std::this_thread::sleep_for(look_every);
-  return goes_on;
+  client_.post({.body = std::move(text), .has_more = goes_on});
 }
 
 } // namespace paxtor::http

@@ -10,11 +10,12 @@
 #include <string>
 #include <string_view>
 
-#include <caf/actor_system.hpp>
+#include <caf/expected.hpp>
 
 #include <paxtor/cluster.hpp>
 
-#include "actors/http/exchange.hpp"
+#include "actors/http/responder.hpp"
+#include "actors/node/loop_requests.hpp"
 
 namespace paxtor::http {
 
@@ -24,27 +25,29 @@ inline constexpr std::chrono::seconds heartbeat_every{15};
 /// "INDEX.PART", as the `id` of an event. False: it is none.
 [[nodiscard]] bool read_event_id(std::string_view text, event_options& out);
 
-/// One client's stream, on the thread that writes to it. It asks for more only when the client has
+/// One client's stream, on the server's loop. It asks for more only when the client has
 /// taken what it got. So one that is slow has nothing that waits for it here; what the cluster has
 /// forgotten by then is counted, and it is told how many events that were.
-class event_stream {
+class event_stream : public reply_stream {
 public:
   /// `from`: where it begins. With index 0: with the latest `latest` events.
   /// `place`: kept until the stream ends.
-  event_stream(caf::actor_system& sys, cluster door, event_options from, std::uint64_t latest,
+  event_stream(responder client, cluster door, event_options from, std::uint64_t latest,
                std::shared_ptr<void> place);
 
-  /// Looks once, and waits a little. False: it has ended.
-  bool operator()(const writer& write);
+  void next() override;
 
 private:
   using clock = std::chrono::steady_clock;
 
   /// What is to be written for these.
   [[nodiscard]] std::string take(const event_list& news);
+  void ask();
+  void on_events(const caf::expected<event_list>& news);
 
-  caf::actor_system& sys_;
-  cluster door_;
+  responder client_;
+  actors::loop_requests requests_;
+  net::timer pause_;
   event_options behind_;
   std::uint64_t latest_;
   std::shared_ptr<void> place_;

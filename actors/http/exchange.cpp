@@ -22,8 +22,7 @@ constexpr std::string_view usual_headers =
   "Referrer-Policy: no-referrer\r\n"
   "Cross-Origin-Resource-Policy: same-origin\r\n"
   "Cross-Origin-Opener-Policy: same-origin\r\n"
-  "Cache-Control: no-store\r\n"
-  "Connection: close\r\n";
+  "Cache-Control: no-store\r\n";
 
 const char* reason_phrase(int status) {
   switch (status) {
@@ -88,18 +87,22 @@ std::string date_now() {
   return text;
 }
 
-std::string serialized(const request& asked, const reply& answer) {
-  auto text =
-    "HTTP/1.1 " + std::to_string(answer.status) + " " + reason_phrase(answer.status) + "\r\n";
+std::string serialized(const request& asked, const reply& answer, bool stays_open) {
+  std::string text;
+  text.reserve(2 * usual_headers.size() + answer.body.size());
+  text += "HTTP/1.1 " + std::to_string(answer.status) + " " + reason_phrase(answer.status) + "\r\n";
   const auto add = [&text](std::string_view name, std::string_view value) {
     text.append(name).append(": ").append(value).append("\r\n");
   };
   text += usual_headers;
+  if (stays_open)
+    add("Keep-Alive", "timeout=" + std::to_string(announced_idle_time.count()));
+  add("Connection", stays_open ? "keep-alive" : "close");
   add("Date", date_now());
   if (answer.status == 405)
     add("Allow", asked.path.starts_with(call_prefix) ? "POST" : "GET, HEAD");
   add("Content-Type", answer.type);
-  if (answer.stream)
+  if (answer.has_more)
     add("X-Accel-Buffering", "no"); // Else nginx holds events back until its buffer is full.
   else
     add("Content-Length", std::to_string(answer.body.size()));
@@ -111,14 +114,16 @@ std::string serialized(const request& asked, const reply& answer) {
 
 } // namespace
 
-std::string response_bytes(const request& asked, const reply& answer) {
+std::string response_bytes(const request& asked, const reply& answer, bool stays_open) {
   // An EventSource gives up for good at any status but 200. It reconnects after a stream's end.
   if (answer.status == 503 && asked.wants_events
-      && (asked.path == "/api/v1/events" || asked.path == feed_path))
+      && (asked.path == events_path || asked.path == feed_path))
     return serialized(
-      asked, {200, "text/event-stream",
-              std::string{reconnect_advice} + "event: unavailable\ndata: " + answer.body + "\n"});
-  return serialized(asked, answer);
+      asked,
+      {200, "text/event-stream",
+       std::string{reconnect_advice} + "event: unavailable\ndata: " + answer.body + "\n"},
+      false);
+  return serialized(asked, answer, stays_open);
 }
 
 reply refusal(int status, const std::string& problem) {

@@ -3,8 +3,10 @@
 /// \file
 /// A request and its answer.
 
+#include <chrono>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -14,6 +16,7 @@ namespace paxtor::http {
 inline constexpr std::string_view call_prefix = "/api/v1/call/";
 /// The feed of changes.
 inline constexpr std::string_view feed_path = "/api/v1/changes";
+inline constexpr std::string_view events_path = "/api/v1/events";
 
 /// GET; HEAD, which is answered by the same, less its body; or the POST of a call.
 struct request {
@@ -31,26 +34,37 @@ struct request {
   bool operator==(const request&) const = default;
 };
 
-/// Sends some bytes of a stream; none: only looks. False: the client has gone, or takes nothing any
-/// more.
-using writer = std::function<bool(std::string_view)>;
+class responder;
+
+/// Posts the pieces of an answer to its responder: the first by itself, and then one for each
+/// `next`. It lives on the server's loop, and ends with its connection.
+class reply_stream {
+public:
+  virtual ~reply_stream() = default;
+  /// The client has taken the last piece.
+  virtual void next() = 0;
+};
 
 struct reply {
   int status = 200;
   std::string type = "application/json";
   std::string body{};
-  /// In place of `body`: calls the writer, and is called again until it returns false.
-  std::function<bool(const writer&)> stream{};
+  /// It is a piece of a stream, and not the last. Of later pieces, only this and the body count.
+  bool has_more = false;
+  /// In place of all else: starts the stream that gives the answer.
+  std::function<std::unique_ptr<reply_stream>(const responder&)> stream{};
 };
 
-using handler = std::function<reply(const request&)>;
+/// How long a response tells its client to keep an idle connection.
+inline constexpr std::chrono::seconds announced_idle_time{600};
 
 /// Begins an event stream: the client reconnects two seconds after its end.
 inline constexpr std::string_view reconnect_advice = "retry: 2000\n\n";
 
 /// The bytes that begin the response to `asked`: status line, headers and body. A stream's bytes
 /// follow them until the connection is closed.
-[[nodiscard]] std::string response_bytes(const request& asked, const reply& answer);
+[[nodiscard]] std::string response_bytes(const request& asked, const reply& answer,
+                                         bool stays_open = false);
 
 /// Of /livez: whoever can answer lives.
 [[nodiscard]] inline reply is_live() {

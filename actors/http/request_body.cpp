@@ -59,10 +59,14 @@ void check_body_encoding(request_head& head) {
 
 bool body_reader::collect(request_head& head, std::string_view received) {
   auto& body = head.parsed.body;
-  if (head.is_chunked)
+  if (head.is_chunked) {
     collect_chunks(head, received);
-  else
-    body.append(received.substr(0, head.body_bytes - body.size()));
+  } else {
+    const auto data = received.substr(0, head.body_bytes - body.size());
+    body.append(data);
+    received.remove_prefix(data.size());
+  }
+  unread_ = received.size();
   if (head.status != 0)
     return true;
   if (head.is_chunked ? next_ != part::none : body.size() < head.body_bytes)
@@ -71,7 +75,7 @@ bool body_reader::collect(request_head& head, std::string_view received) {
   return true;
 }
 
-void body_reader::collect_chunks(request_head& head, std::string_view received) {
+void body_reader::collect_chunks(request_head& head, std::string_view& received) {
   while (!received.empty() && next_ != part::none && head.status == 0) {
     if (next_ != part::data) {
       add_framing(head, received.front());

@@ -22,15 +22,17 @@ inline constexpr std::size_t max_chunk_framing_bytes = std::size_t{2} << 20;
 class body_reader {
 public:
   /// Appends the data in `received` to `head.parsed.body`. Returns true once the body is complete,
-  /// or is refused with `head.status` and `head.problem`. Bytes behind its end are dropped.
+  /// or is refused with `head.status` and `head.problem`.
   /// REQUIRES: `head` is not refused, each call gets the same, and none has returned true.
   [[nodiscard]] bool collect(request_head& head, std::string_view received);
+  /// How many of the last received bytes were behind the end of the body.
+  [[nodiscard]] std::size_t unread() const { return unread_; }
 
 private:
   /// The part of a chunked body that comes next.
   enum class part : std::uint8_t { size_line, data, data_end, trailer, none };
 
-  void collect_chunks(request_head& head, std::string_view received);
+  void collect_chunks(request_head& head, std::string_view& received);
   void add_framing(request_head& head, char byte);
   void read_size_line(request_head& head, std::string_view line);
   void read_trailer(request_head& head, std::string_view line);
@@ -40,6 +42,7 @@ private:
   std::string line_;
   std::size_t chunk_bytes_left_ = 0;
   std::size_t framing_bytes_ = 0;
+  std::size_t unread_ = 0;
 };
 
 } // namespace paxtor::http

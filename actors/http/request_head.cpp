@@ -162,6 +162,10 @@ request_head read_call_headers(request_head head, const header_map& headers,
     return refused(400, "the header 'Idempotency-Key' is empty: give each request its own key");
   // A client of HTTP/1.0 would take "100 Continue" for the answer.
   head.expects_continue = !is_http_1_0 && in_small_letters(header("expect")) == "100-continue";
+  head.keeps_alive = !is_http_1_0;
+  for (auto [line, end] = headers.equal_range("connection"); line != end; ++line)
+    for (const auto& option : split(in_small_letters(line->second), ','))
+      head.keeps_alive = head.keeps_alive && option != "close";
   return head;
 }
 

@@ -36,6 +36,9 @@ struct request_head {
   bool has_content_encoding = false;
   /// The client waits for "100 Continue" before it sends the body.
   bool expects_continue = false;
+  /// It is a call in HTTP/1.1 without "Connection: close". All other requests end their connection,
+  /// because scripts send them by hand, and read until the socket closes.
+  bool keeps_alive = false;
 };
 
 /// Appends received bytes to `head`. Returns true once `read_head` can judge it: it is complete, or

@@ -575,7 +575,20 @@ caf::strong_actor_ptr node::named(const key& k, const std::string& type, const c
 
 // -- the end --------------------------------------------------------------------------------------
 
+void node::on_finish_clients(clients_hook hook) {
+  const std::lock_guard guard{leave_mutex_};
+  finish_clients_ = std::move(hook);
+}
+
+void node::finish_clients(std::chrono::steady_clock::time_point end) {
+  expect_leave();
+  const std::lock_guard guard{leave_mutex_};
+  if (const auto hook = std::exchange(finish_clients_, {}); hook && !leaving())
+    hook(end, exits_);
+}
+
 void node::leave() {
+  finish_clients(std::chrono::steady_clock::now() + usual_call_timeout);
   if (!leaving())
     deliver_last_messages(*this);
   leave_now(std::chrono::steady_clock::now() + wires_patience);

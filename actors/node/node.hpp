@@ -84,6 +84,18 @@ public:
   [[nodiscard]] node_status status() const;
   [[nodiscard]] nlohmann::json counters() const;
 
+  /// Gets the time by which the node must leave, and whether its process exits then.
+  using clients_hook = std::function<void(std::chrono::steady_clock::time_point, bool exits)>;
+  /// Sets what `finish_clients` does. REQUIRES: the hook stays valid until `stop` has returned.
+  void on_finish_clients(clients_hook hook);
+  /// Waits until the HTTP server has answered its open calls. Only the first call does anything.
+  void finish_clients(std::chrono::steady_clock::time_point end);
+  /// The node will leave soon, so it is not ready any more.
+  void expect_leave() { is_stopping_ = true; }
+  /// The process, or its actor system, ends once the node has left.
+  void expect_exit() { exits_ = true; }
+  [[nodiscard]] bool is_stopping() const { return is_stopping_; }
+
   /// Safe to call by several threads, and twice.
   void leave();
   /// The same, without waiting for the last messages of this node's handles.
@@ -176,6 +188,9 @@ private:
   std::optional<voter_handles> voter_;
   /// One leave at a time; whoever comes second waits for the first.
   std::mutex leave_mutex_;
+  clients_hook finish_clients_;
+  std::atomic<bool> is_stopping_ = false;
+  std::atomic<bool> exits_ = false;
   std::atomic<bool> has_unsent_messages_ = false;
   /// Only on a node that hosts singletons.
   std::optional<crash_watch> crash_watch_;

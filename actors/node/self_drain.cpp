@@ -144,6 +144,7 @@ caf::error drain_and_leave(node& leaver, std::chrono::milliseconds grace) {
   grace = std::clamp(grace, std::chrono::milliseconds{0}, longest_grace);
   log.info("draining the node before it leaves", {{"grace_ms", grace.count()}});
   const auto end = std::chrono::steady_clock::now() + grace;
+  leaver.expect_leave();
   const auto losses_before = leaver.hand_overs_with_loss();
   if (const auto host = leaver.host())
     caf::anon_send(host, leaving_atom::value, std::int64_t{grace.count()});
@@ -160,6 +161,7 @@ caf::error drain_and_leave(node& leaver, std::chrono::milliseconds grace) {
     problem = make_error(errc::timed_out, "a move has lost messages to " + loss);
   if (problem && code_of(problem) != errc::not_joined)
     log.warn("leaving without a complete drain", {{"why", describe(problem)}});
+  leaver.finish_clients(end);
   leaver.leave_now(end);
   if (!problem && leaver.has_unsent_messages())
     return make_error(errc::timed_out, "other nodes have not confirmed this node's last messages "

@@ -133,6 +133,12 @@ public:
   [[nodiscard]] std::size_t waiting() const override;
   [[nodiscard]] bool in_use() const override { return users.load() > 0; }
 
+  /// The node id of the last instance that it has reached, or 0.
+  [[nodiscard]] std::uint64_t last_host() const {
+    const std::lock_guard guard{mutex_};
+    return where_.node_id;
+  }
+
   [[nodiscard]] const term& name() const override { return name_; }
   [[nodiscard]] const registry::singleton_spec& spec() const override { return spec_; }
   [[nodiscard]] const std::set<std::string>& interface() const override { return interface_; }

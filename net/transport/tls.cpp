@@ -107,6 +107,13 @@ std::string peer_certificate::subject() const {
   return chain_.empty() ? "" : name_text(X509_get_subject_name(chain_.front().get()));
 }
 
+std::chrono::sys_seconds peer_certificate::expires() const {
+  auto first = std::chrono::sys_seconds::max();
+  for (const auto& certificate : chain_)
+    first = std::min(first, time_of(X509_get0_notAfter(certificate.get())));
+  return first;
+}
+
 std::string peer_certificate::recheck(const tls_context& current) {
   if (current == trusted_by_)
     return {};

@@ -41,6 +41,8 @@ public:
   [[nodiscard]] std::vector<std::string> names() const;
   /// As name_text: the name under which `paxtor certs` has issued it.
   [[nodiscard]] std::string subject() const;
+  /// The first end of the certificate, or of an authority above it.
+  [[nodiscard]] std::chrono::sys_seconds expires() const;
 
   /// Why the authorities or revocation lists of `current` refuse it; empty: they do not. It costs
   /// nothing unless the context is new. Its expiry does not count: the peer has usually renewed it

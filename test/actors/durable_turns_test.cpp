@@ -13,9 +13,9 @@
 
 #include "actors/client/call.hpp"
 #include "actors/common/instance_state.hpp"
-#include "actors/node/json_caller.hpp"
 #include "actors/node/cluster_activity.hpp"
 #include "actors/node/cluster_report.hpp"
+#include "actors/node/json_caller.hpp"
 #include "net/caf/runtime/error_marks.hpp"
 #include "test/actors/nodes.hpp"
 
@@ -190,8 +190,8 @@ struct diaries {
   }
   [[nodiscard]] paxtor::actors::json_result
   post(const std::string& call, const std::string& argument, const std::string& key = {}) const {
-    return paxtor::actors::json_caller{caller.system(), caller.cluster()}.call(
-      {"diary", "a", call, argument, key, patience});
+    return paxtor::actors::call_with_json(caller.cluster(),
+                                          {"diary", "a", call, argument, key, patience});
   }
   [[nodiscard]] paxtor::handler_failures failures(const char* name = "a") const {
     const caf::scoped_actor self{caller.system()};

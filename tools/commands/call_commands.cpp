@@ -47,7 +47,7 @@ actors::json_request request_of_call(const call_args& args, std::chrono::millise
 int run_call(const call_args& args, std::chrono::milliseconds patience) {
   const auto request = request_of_call(args, patience);
   const auto node = join_for_command(args.given, "call");
-  const auto result = actors::json_caller{node->system(), node->api()}.call(request);
+  const auto result = actors::call_with_json(node->api(), request);
   if (args.given.json)
     std::cout << actors::json_line_of(result) << '\n';
   else if (result.status == 200)
@@ -65,7 +65,7 @@ int run_call(const call_args& args, std::chrono::milliseconds patience) {
 
 int run_calls(const query_args& args, std::chrono::milliseconds patience) {
   const auto node = join_for_command(args.given, "calls");
-  const auto calls = actors::json_caller{node->system(), node->api()}.list(patience);
+  const auto calls = actors::list_offered_calls(node->system(), node->api(), patience);
   if (!calls)
     throw failure{calls.error()};
   table out{{"TYPE", "CALL", ">HOSTS", "ARGUMENT"}};

@@ -11,8 +11,10 @@
 
 #include <CLI/CLI.hpp>
 
+#include "actors/client/call.hpp"
 #include "actors/common/limits.hpp"
 #include "actors/config/data_dir.hpp"
+#include "actors/node/node.hpp"
 #include "tools/cli/client.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/query.hpp"
@@ -199,6 +201,7 @@ int run_node(const settings& given, type_adder add_types, bool tied_to_parent) {
   // The second signal does not wait.
   impatience quit{stop, {}, ends};
   service.stopping();
+  detail::call_sender::node_of(node->api())->expect_exit();
   // The log says why if the drain is not complete.
   if (last_signal == SIGTERM && grace.count() > 0)
     (void)cluster{node->api()}.drain_and_leave(grace);

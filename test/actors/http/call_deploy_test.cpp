@@ -96,11 +96,8 @@ struct wallets {
   }
   [[nodiscard]] answer post(const std::string& path, const std::string& body,
                             const std::string& key) const {
-    return send_raw(port, "POST /api/v1/call/wallet/" + path
-                            + " HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
-                              "Idempotency-Key: "
-                            + key + "\r\nContent-Length: " + std::to_string(body.size())
-                            + "\r\n\r\n" + body);
+    return send_raw(port, post_bytes("wallet/" + path, body,
+                                     "Connection: close\r\nIdempotency-Key: " + key + "\r\n"));
   }
   /// -1: it is refused as `invalid`.
   [[nodiscard]] static int ask(paxtor::testing::test_node& node, const auto&... message) {

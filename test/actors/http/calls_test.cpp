@@ -1,6 +1,7 @@
 // Calls of durable singletons with JSON, from the bytes of a POST to the handler and back.
 
 #include <atomic>
+#include <future>
 #include <memory>
 #include <stdexcept>
 #include <string>
@@ -12,7 +13,6 @@
 #include <paxtor/testing.hpp>
 
 #include "actors/durable/json_request.hpp"
-#include "actors/http/server.hpp"
 #include "test/actors/http/web.hpp"
 
 namespace http_calls_test {
@@ -88,13 +88,6 @@ void add_purse(caf::actor_system_config& config, paxtor::node_options& options) 
                                       {"wrong-message", json_call<int(where_atom, int)>}}});
 }
 
-std::string post_bytes(const std::string& path, const std::string& body,
-                       const std::string& headers = {}) {
-  return "POST /api/v1/call/" + path
-         + " HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: "
-         + std::to_string(body.size()) + "\r\n" + headers + "\r\n" + body;
-}
-
 /// The voter serves HTTP, and knows none of the types that its two hosts run.
 struct purses {
   paxtor::testing::test_cluster cluster{{.configure = add_purse}};
@@ -102,8 +95,9 @@ struct purses {
 
   [[nodiscard]] answer post(const std::string& path, const std::string& body = {},
                             const std::string& key = {}) const {
-    return send_raw(port,
-                    post_bytes(path, body, key.empty() ? "" : "Idempotency-Key: " + key + "\r\n"));
+    line client{port};
+    (void)client.say(post_bytes(path, body, key.empty() ? "" : "Idempotency-Key: " + key + "\r\n"));
+    return next_answer(client);
   }
   [[nodiscard]] json balance() const { return post("purse/ann/get").json()["reply"]["cents"]; }
 };
@@ -228,6 +222,11 @@ TEST_CASE_FIXTURE(purses, "http calls: a program's mistake says whether the call
 }
 
 TEST_CASE_FIXTURE(purses, "http calls: slow calls time out as unknown, and keep nobody else out") {
+  REQUIRE(balance() == 0);
+  std::string key_on_other_host;
+  do {
+    REQUIRE(post("purse/" + (key_on_other_host += "b") + "/get").status == 200);
+  } while (&cluster.host_of(key_on_other_host) == &cluster.host_of("ann"));
   handlers_waiting = 0;
   handlers_may_go_on = false;
   const std::shared_ptr<void> at_end{nullptr, [](void*) { handlers_may_go_on = true; }};
@@ -239,17 +238,53 @@ TEST_CASE_FIXTURE(purses, "http calls: slow calls time out as unknown, and keep 
   open_call("Idempotency-Key: k\r\n");
   REQUIRE(eventually([] { return handlers_waiting == 1; }));
   check_error(post("purse/ann/wait?timeout=50ms", "", "k"), 504, "unknown", "timed out");
-  while (open.size() < paxtor::http::max_open_calls) {
+  const auto threads_before = threads();
+  while (open.size() < 100)
     open_call("Idempotency-Key: k\r\n");
-    // The server has taken that call when it answers a later request.
-    REQUIRE(get(port, "/livez").status == 200);
-  }
-  check_error(post("purse/bob/get"), 503, "not_done", "too many");
+  // A worker of the other host is free on any machine.
+  CHECK(post("purse/" + key_on_other_host + "/get").status == 200);
+  CHECK(threads() < threads_before + 10);
   CHECK(get(port, "/api/v1/cluster").status == 200);
   handlers_may_go_on = true;
   for (const auto& call : open)
-    CHECK(call->hear().ends_with("\"reply\":1}\n"));
+    CHECK(next_answer(*call).body.ends_with("\"reply\":1}\n"));
   CHECK(handlers_waiting == 1);
+}
+
+TEST_CASE_FIXTURE(purses, "http calls: a node that leaves turns unready, and answers open calls") {
+  handlers_waiting = 0;
+  handlers_may_go_on = false;
+  const std::shared_ptr<void> at_end{nullptr, [](void*) { handlers_may_go_on = true; }};
+  line client{port};
+  REQUIRE(client.say(post_bytes("purse/ann/wait?timeout=60s", "")));
+  REQUIRE(eventually([] { return handlers_waiting == 1; }));
+  const auto gateway = cluster.node("v1").cluster();
+  SUBCASE("with their replies") {
+    const auto left = std::async(std::launch::async, [&] { gateway.drain_and_leave(patience); });
+    CHECK(eventually([&] { return post("purse/ann/steal").status == 503; }));
+    CHECK(get(port, "/readyz").body.find("this node stops") != std::string::npos);
+    CHECK(get(port, "/livez").status == 200);
+    handlers_may_go_on = true;
+    const auto last = next_answer(client);
+    CHECK(last.json()["reply"] == 1);
+    CHECK(last.header("Connection") == "close");
+  }
+  SUBCASE("as unknown, when its grace period is over") {
+    gateway.drain_and_leave(50ms);
+    check_error(next_answer(client), 504, "unknown", "has stopped");
+  }
+  CHECK(post("purse/ann/get").json()["code"] == "not_joined");
+}
+
+TEST_CASE("http calls: a script that was written for 0.7 can read until the socket closes") {
+  auto options = alone_with_http();
+  options.http_calls = true;
+  options.written_for = "0.7.0";
+  const web_node a{options};
+  line client{a.port};
+  REQUIRE(client.say(post_bytes("purse/ann/get", "")));
+  CHECK(next_answer(client).header("Connection") == "close");
+  CHECK(client.ends_within(patience));
 }
 
 TEST_CASE_FIXTURE(purses, "http calls: a body may come late, in pieces, and up to the limit") {
@@ -259,7 +294,7 @@ TEST_CASE_FIXTURE(purses, "http calls: a body may come late, in pieces, and up t
   REQUIRE(client.say(bytes.substr(0, bytes.size() - body.size())));
   CHECK(client.hear("\r\n\r\n") == "HTTP/1.1 100 Continue\r\n\r\n");
   REQUIRE(client.say(body));
-  CHECK(client.hear().ends_with("\"reply\":3}\n"));
+  CHECK(next_answer(client).body.ends_with("\"reply\":3}\n"));
   check_error(post("purse/ann/pay", body + " "), 413, "not_done", "262144");
 }
 

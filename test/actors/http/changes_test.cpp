@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "actors/http/access.hpp"
-#include "actors/http/server.hpp"
+#include "actors/http/api.hpp"
 #include "libpaxtor/base/cbor.hpp"
 #include "test/actors/http/web.hpp"
 
@@ -245,9 +245,11 @@ TEST_CASE("http: the feed takes back its cursors, also among the longest keys") 
 
 TEST_CASE("http: streams of the feed have places of their own, which end with their clients") {
   web_node a{with_values()};
+  const auto threads_before = threads();
   std::deque<event_source> streams;
   while (streams.size() < paxtor::http::max_open_feeds)
     REQUIRE(streams.emplace_back(a.port, "?key=a").next() == R"(reset "" null; )");
+  CHECK(threads() < threads_before + 10);
   CHECK(get(a.port, "/api/v1/changes").status == 503);
   CHECK(event_source{a.port, ""}.socket.hear().find("event: unavailable") != std::string::npos);
   CHECK(get(a.port, "/api/v1/locks").status == 200);

@@ -54,8 +54,7 @@ TEST_CASE("http, hostile: heads that come slowly cost a place, not a thread, and
   }
   CHECK(get(to.node.port, "/livez").status == 200);
   CHECK(threads() <= before + 1);
-  // More than there are places for: the first have gone already.
-  CHECK(slow.front()->ends_within(10s));
+  CHECK(slow.front()->ends_within(60s));
   CHECK(slow.back()->ends_within(60s));
 }
 
@@ -83,7 +82,7 @@ TEST_CASE("http, hostile: heads that are too long are refused, and the client he
   CHECK(send_raw(to.node.port, start + "X: " + std::string(room, 'x') + "\r\n\r\n").status == 200);
 }
 
-TEST_CASE("http, hostile: clients that do not read make room when others come") {
+TEST_CASE("http, hostile: clients that do not read hold no thread") {
   target to;
   const auto before = threads();
   lines deaf;
@@ -91,8 +90,9 @@ TEST_CASE("http, hostile: clients that do not read make room when others come") 
     deaf.push_back(std::make_unique<line>(to.node.port, 2048));
     (void)deaf.back()->say("GET /assets/d3.js HTTP/1.1\r\nHost: localhost\r\n\r\n");
   }
-  // All threads wait for them.
-  REQUIRE(eventually([&] { return threads() >= before + paxtor::http::max_answers; }));
+  for (const auto& client : deaf)
+    REQUIRE(client->hear("\r\n") == "HTTP/1.1 200 OK\r\n");
+  CHECK(threads() <= before + 1);
   CHECK(get(to.node.port, "/livez").status == 200);
   CHECK(eventually([&] { return get(to.node.port, "/api/v1/cluster").status == 200; }));
 }

@@ -12,7 +12,7 @@ namespace {
 
 std::string call_head(const std::string& headers) {
   return "POST /api/v1/call/a/b/c HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
-         + headers + "\r\n\r\n";
+         + headers + "\r\nConnection: close\r\n\r\n";
 }
 
 paxtor::node_options taking_calls() {
@@ -33,7 +33,9 @@ void check_not_done(const std::string& response, const std::string& status,
 
 TEST_CASE("http intake: a late request gets 408, and a connection without one gets nothing") {
   const web_node server{taking_calls()};
-  line silent{server.port};
+  const web_node without_calls;
+  line silent{without_calls.port};
+  line pooled{server.port};
   line in_head{server.port};
   line in_probe{server.port};
   line in_body{server.port};
@@ -50,6 +52,9 @@ TEST_CASE("http intake: a late request gets 408, and a connection without one ge
   CHECK(probe.ends_with("\r\n\r\n"));
   CHECK(silent.hear().empty());
   CHECK(silent.ends_within(1s));
+  // A pool may open a connection long before it needs it.
+  REQUIRE(pooled.say(call_head("Content-Length: 0")));
+  check_not_done(pooled.hear(), "404 Not Found", "no running host");
 }
 
 TEST_CASE("http intake: a refused client can send the rest of its request, and others are served") {

@@ -93,6 +93,21 @@ answer send_raw(std::uint16_t port, const std::string& bytes) {
   return result;
 }
 
+answer next_answer(line& from) {
+  answer result;
+  result.head = from.hear("\r\n\r\n");
+  result.body = from.hear("\n");
+  (void)std::sscanf(result.head.c_str(), "HTTP/1.1 %d", &result.status);
+  return result;
+}
+
+std::string post_bytes(const std::string& path, const std::string& body,
+                       const std::string& headers) {
+  return "POST /api/v1/call/" + path
+         + " HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: "
+         + std::to_string(body.size()) + "\r\n" + headers + "\r\n" + body;
+}
+
 answer get(std::uint16_t port, const std::string& path, const std::string& headers) {
   return send_raw(port, "GET " + path + " HTTP/1.1\r\nHost: localhost\r\n" + headers + "\r\n");
 }

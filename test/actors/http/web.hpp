@@ -48,6 +48,13 @@ struct answer {
 /// Sends these bytes and takes all that comes.
 [[nodiscard]] answer send_raw(std::uint16_t port, const std::string& bytes);
 
+/// The next answer on a connection that may stay open. REQUIRES: its body is one line.
+[[nodiscard]] answer next_answer(line& from);
+
+/// A call. `path` is TYPE/KEY/CALL.
+[[nodiscard]] std::string post_bytes(const std::string& path, const std::string& body,
+                                     const std::string& headers = {});
+
 /// GET, with more header lines if there are.
 [[nodiscard]] answer get(std::uint16_t port, const std::string& path,
                          const std::string& headers = {});

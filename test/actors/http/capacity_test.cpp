@@ -1,0 +1,82 @@
+// How many connections a server takes, and how keys and hosts share its open calls.
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+
+#include <doctest/doctest.h>
+
+#include "actors/durable/call_shares.hpp"
+#include "actors/durable/json_request.hpp"
+#include "actors/http/capacity.hpp"
+
+namespace http_capacity_test {
+
+using paxtor::actors::call_shares;
+using paxtor::http::capacity;
+using paxtor::http::max_kept_connections;
+
+namespace {
+
+std::size_t fill_key(call_shares& shares, const call_shares::claim& call) {
+  std::size_t count = 0;
+  while (shares.take(call) == call_shares::verdict::taken)
+    ++count;
+  return count;
+}
+
+std::size_t fill_host(call_shares& shares, std::uint64_t host) {
+  std::size_t count = 0;
+  while (shares.take({host, std::to_string(host) + "/" + std::to_string(count)})
+         == call_shares::verdict::taken)
+    ++count;
+  return count;
+}
+
+/// Links and guardians may take two fifths.
+capacity with_file_limit(std::size_t files) {
+  return capacity::for_descriptors(files - files / 5 * 2);
+}
+
+} // namespace
+
+TEST_CASE("http capacity: connections leave the links their descriptors") {
+  for (std::size_t files = 64; files <= 20'480; ++files) {
+    const auto room = with_file_limit(files);
+    REQUIRE((room.max_kept() > 0 && room.max_served() < room.max_sockets()));
+    REQUIRE(room.max_sockets() + files / 5 * 2 + 30 <= files);
+  }
+  CHECK(with_file_limit(20'000).max_kept() == max_kept_connections);
+  CHECK(with_file_limit(1024).max_kept() == 288);
+  CHECK(with_file_limit(1024).max_served() == 360);
+}
+
+TEST_CASE("call shares: slow keys leave room for the other keys of their host") {
+  call_shares shares{max_kept_connections};
+  CHECK(fill_key(shares, {1, "first"}) == 3750);
+  CHECK(shares.take({1, "first"}) == call_shares::verdict::key_is_full);
+  shares.release({1, "first"});
+  CHECK(fill_key(shares, {1, "first"}) == 1);
+  CHECK(fill_key(shares, {1, "second"}) == 1875);
+  CHECK(fill_host(shares, 1) == 1875);
+}
+
+TEST_CASE("call shares: frozen hosts leave room for other hosts") {
+  call_shares shares{max_kept_connections};
+  CHECK(fill_host(shares, 1) == 7500);
+  CHECK(shares.take({1, "new"}) == call_shares::verdict::host_is_full);
+  CHECK(fill_host(shares, 2) == 1875);
+  CHECK(fill_key(shares, {3, "healthy"}) > 200);
+}
+
+TEST_CASE("call shares: large arguments have shares too") {
+  constexpr auto largest = paxtor::actors::max_json_bytes;
+  call_shares shares{max_kept_connections};
+  CHECK(fill_key(shares, {1, "slow", largest}) == 193);
+  CHECK(fill_key(shares, {1, "healthy", largest}) == 96);
+  // Release 0.7.0 took 64 such calls with any limit of files.
+  call_shares few{with_file_limit(1024).max_kept()};
+  CHECK(fill_key(few, {1, "busy", largest}) >= 64);
+}
+
+} // namespace http_capacity_test
