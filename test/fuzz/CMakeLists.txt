@@ -47,6 +47,7 @@ foreach(target IN LISTS PAXTOR_FUZZ_TARGETS)
   elseif(target STREQUAL "http")
     list(APPEND sources "${PROJECT_SOURCE_DIR}/actors/http/request_head.cpp"
                         "${PROJECT_SOURCE_DIR}/actors/http/request_body.cpp"
+                        "${PROJECT_SOURCE_DIR}/actors/http/request_reader.cpp"
                         "${PROJECT_SOURCE_DIR}/actors/http/exchange.cpp"
                         "${PROJECT_SOURCE_DIR}/actors/http/call_route.cpp"
                         "${PROJECT_SOURCE_DIR}/actors/durable/json_request.cpp")

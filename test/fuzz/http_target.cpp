@@ -1,9 +1,12 @@
 // The bytes of a connection to a node's HTTP server: head, target, query, percent-decoding, and
 // the body of a call.
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include <nlohmann/json.hpp>
 
@@ -11,6 +14,7 @@
 #include "actors/http/exchange.hpp"
 #include "actors/http/request_body.hpp"
 #include "actors/http/request_head.hpp"
+#include "actors/http/request_reader.hpp"
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "test/fuzz/fuzz.hpp"
@@ -149,6 +153,49 @@ void check_connection(std::string_view bytes) {
     check_call(head, bytes.substr(text.size()));
 }
 
+/// Each request of a connection, with status 0 unless it is refused.
+using request_list = std::vector<std::pair<int, http::request>>;
+
+/// The first piece has `cut` bytes, and each later one `piece`. The server refuses the host "x".
+request_list requests_in(std::string_view bytes, std::size_t cut, std::size_t piece) {
+  using event = http::request_reader::event;
+  http::request_reader reader;
+  request_list found;
+  bool has_ended = false;
+  for (auto size = cut; !bytes.empty(); size = piece) {
+    auto received = bytes.substr(0, size);
+    bytes.remove_prefix(received.size());
+    for (auto next = reader.read(received); next != event::none; next = reader.read(received)) {
+      require(!has_ended, "nothing is read after a refusal, or after the last request");
+      const auto status = reader.head().status;
+      if (next == event::request) {
+        has_ended = !reader.head().keeps_alive;
+        found.emplace_back(0, reader.take().parsed);
+      } else if (next == event::refusal || reader.head().host == "x") {
+        has_ended = true;
+        found.emplace_back(next == event::refusal ? status : 421, reader.refuse());
+      }
+    }
+  }
+  return found;
+}
+
+void check_sequence(std::string_view bytes) {
+  const auto whole = requests_in(bytes, bytes.size(), 1);
+  const auto cut = std::hash<std::string_view>{}(bytes) % (bytes.size() + 1);
+  require(whole == requests_in(bytes, 1, 1) && whole == requests_in(bytes, cut, bytes.size()),
+          "the requests are the same wherever their bytes are cut");
+  const auto call_with = [](const std::string& host, std::string_view body) {
+    return "POST /api/v1/call/a/b/c HTTP/1.1\r\nContent-Type: application/json\r\nHost: " + host
+           + "\r\nContent-Length: " + std::to_string(body.size()) + "\r\n\r\n" + std::string{body};
+  };
+  const auto later = requests_in(call_with("a", "1").append(bytes), cut, 64);
+  require(!later.empty() && std::equal(later.begin() + 1, later.end(), whole.begin(), whole.end()),
+          "an open connection reads what a new one would");
+  for (const auto* host : {"a", "x"})
+    require(requests_in(call_with(host, bytes), cut, 64).size() == 1, "a body is never a request");
+}
+
 /// A client encodes only the bytes that would mean something else, and gets its text back.
 void check_round_trip(std::string_view text) {
   std::string encoded;
@@ -172,6 +219,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   using namespace paxtor;
   const std::string_view bytes{reinterpret_cast<const char*>(data), size};
   fuzz::check_connection(bytes);
+  fuzz::check_sequence(bytes);
   // Inputs are shorter than the limits. A tilde stands for 2,000 of them.
   if (const auto at = bytes.find('~'); at != std::string_view::npos) {
     const auto run = std::min(bytes.find_first_not_of('~', at), bytes.size()) - at;
