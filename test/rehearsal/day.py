@@ -17,14 +17,15 @@ from faults import FAULTS, FLOODED_KEY
 from ledger import BULKY, Ledger
 from message import REQUESTS
 from network import Network
-from nodes import GATEWAYS, HOSTS, MIB, OLD_NODES, PORTS, VOTERS, Nodes
+from nodes import GATEWAYS, HOSTS, HTTP_PORTS, MIB, OLD_NODES, PORTS, VOTERS, Nodes
 from planting import bystanders, overlooked
+from web import Pool
 
 # For each part of the service: the actions of a gateway, and the mean time between two of them in ms. 0: only once.
 PARTS = {"chat": {"chat": 200}, "durable_chat": {"durable_chat": 400}, "carts": {"cart": 500},
          "supervisor": {"supervisor": 200}, "poller": {"poller": 300}, "subscribers": {"subscriber": 0, "guest": 1500},
          "rosters": {"roster": 4000}, "dispatcher": {"client": 500, "visitor": 300}, "reports": {"report": 5000},
-         "bulletin": {"watcher": 0, "board": 0}, "payments": {"payment": 300}, "imports": {"import": 500}}
+         "bulletin": {"watcher": 0, "board": 0}, "payments": {"payment": 300}, "imports": {"import": 500}, "http": {}}
 EVENTS = ("passivation", "burst", "move", "cache", *FAULTS)
 DEPLOYS = ("drain", "sigterm")
 PAUSE_SECONDS = 4
@@ -68,6 +69,7 @@ class Day:
         self.lines: list[str] = []
         self.ledger = Ledger()
         self.nodes = Nodes(options, self.writer)
+        self.pool = Pool(self.write)
         # Messages and subscribers that have used up the patience once, and get no second wait.
         self.given_up: set[str] = set()
         self.played: list[dict] = []
@@ -78,9 +80,12 @@ class Day:
         for line in lines:
             self.ledger.add(line)
 
-    def record(self, verb: str, subject: str, detail: str = "") -> None:
+    def write(self, verb: str, subject: str, detail: str) -> None:
         detail = " ".join(detail.split())
         os.write(self.writer, f"{time.monotonic_ns() // 1000} driver {verb} {subject} {detail}\n".encode())
+
+    def record(self, verb: str, subject: str, detail: str = "") -> None:
+        self.write(verb, subject, detail)
         self.read()
 
     def wait(self, condition: Callable[[], object], longer: float = 0) -> bool:
@@ -150,6 +155,9 @@ class Day:
 
     def start(self, builds: dict[str, dict[str, str]]) -> None:
         pids = {name: self.nodes.start(name, build) for name, build in builds.items()}
+        for name in pids:
+            if name in HOSTS and "http" in self.parts:
+                self.pool.add(self.nodes.process_name(name), HTTP_PORTS[name])
         self.require(f"{', '.join(pids)} had joined", lambda: all(
             name in VOTERS or self.ledger.progress["joined", str(pid)] for name, pid in pids.items()))
 
@@ -310,6 +318,8 @@ class Day:
                 for action, interval in PARTS[part].items():
                     self.nodes.order(gateway, f"{action} {interval and max(2, interval // options.load)}")
         self.require("a request was answered", lambda: self.ledger.latest_success)
+        if "http" in self.parts:
+            self.pool.start(options.load)
         self.await_arrivals()
         self.await_recovery()
 
@@ -341,6 +351,8 @@ class Day:
             self.say(f"{number}/{len(events)} {event} ({played['host']}) took {played['seconds']} s;"
                      f" {len(self.ledger.failed())} requests have failed so far")
             self.let_pass(self.chance.uniform(0.2, 1))
+        if "http" in self.parts and not self.wait(lambda: self.pool.has_reused):
+            self.record("finding", "no_connection_kept", "each HTTP call needed a new connection")
         self.record("over", "day")
         self.await_arrivals()
         self.await_news()

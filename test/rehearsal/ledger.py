@@ -9,6 +9,7 @@ An entry is a line: MICROSECONDS PROCESS VERB SUBJECT DETAIL. The id of a messag
   applied ID N              likewise, and it raises its durable counter to N
   answered ID [FLAW]        the sender gets the reply
   failed ID CODE TEXT       the sender gets an error
+  retried ID PROCESS TEXT   an HTTP call has failed at this server, and is sent again
   published ID              a topic sends an event to all its subscribers; the id has its own key as the receiver
   heard ID NAME             a subscriber gets that event
   subscribed NAME, left NAME
@@ -97,6 +98,9 @@ class Ledger:
                 self._on_outcome(self.messages[subject], verb, now_us)
             case "failed":
                 self._on_outcome(self.messages[subject], detail, now_us)
+            case "retried":
+                if not self._has_crashed(words[0]):
+                    self.find("http_call_failed", f"{subject} at {detail}")
             case "heard":
                 self._on_heard(self._published[subject], process, detail)
             case "subscribed":

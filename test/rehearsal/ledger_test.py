@@ -219,6 +219,12 @@ class Judge(unittest.TestCase):
                               ("applied a>near#2 2; applied a>near#1 3", "handled_twice")):
             self.check(during("crash", f"{after}; answered a>near#1; answered a>near#2", before), *kinds)
 
+    def test_an_http_call_may_fail_only_with_its_server(self) -> None:
+        for event in (*FAULTS, "drain", "sigterm"):
+            for server in ("h1", "h2"):
+                call = f"once a>near#1; retried a>near#1 {server} closed; applied a>near#1 1; answered a>near#1"
+                self.check(during(event, call), *([] if (event, server) == ("crash", "h1") else ["http_call_failed"]))
+
     def test_only_a_crash_of_its_host_costs_an_instance_its_last_save(self) -> None:
         self.check("h1: loaded c;" + during("crash", "loaded c"))
         self.check("h2: loaded c;" + during("crash", "loaded c"), "last_save_missing")

@@ -10,10 +10,12 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from network import FAR, NEAR
+from web import ADDRESS
 
 VOTERS, HOSTS, GATEWAYS = ("v1", "v2", "v3"), ("h1", "h2", "h3"), ("g1", "g2")
 # g2 does not listen.
 PORTS = {name: port for port, name in enumerate((*VOTERS, *HOSTS, "g1"), 4801)}
+HTTP_PORTS = {name: port + 100 for name, port in PORTS.items()}
 # In a mixed cluster, these begin with the old build.
 OLD_NODES = (*VOTERS, "h1", "h2", "g1")
 MIB = 1 << 20
@@ -39,7 +41,8 @@ class Nodes:
             env |= {"PAXTOR_LISTEN": f"{NEAR}:{PORTS[name]}", "PAXTOR_ADVERTISE": f"{FAR}:{PORTS[name]}"}
         if name in HOSTS:
             env |= {"REHEARSAL_HOST": "on", "PAXTOR_DRAIN_ON_SIGTERM": f"{self.options.grace}s",
-                    "PAXTOR_MOVE_TIMEOUT": f"{self.options.move_timeout}s"}
+                    "PAXTOR_MOVE_TIMEOUT": f"{self.options.move_timeout}s",
+                    "PAXTOR_HTTP": f"{ADDRESS}:{HTTP_PORTS[name]}", "PAXTOR_HTTP_CALLS": "on"}
         is_voter = name in VOTERS
         command = [build["paxtor"], "node", "--data-dir", name, "--first-start"] if is_voter else [build["service"]]
         # The limit counts each thread's whole stack.

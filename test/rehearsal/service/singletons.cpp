@@ -348,10 +348,13 @@ void add_singleton_types(caf::actor_system_config& config) {
   const std::map<std::string, caf::behavior (*)(durable_counter*)> durable_types{
     {"durable_room", tracked<durable_chat, durable_counter>},
     {"durable_user", tracked<durable_chat, durable_counter>},
-    {"account", tracked<account, durable_counter>},
     {"journal", tracked<journal, durable_counter>}};
   for (const auto& [name, function] : durable_types)
     paxtor::add_durable_type(config, name, function, {.transactional = true});
+  paxtor::add_durable_type(
+    config, "account", &tracked<account, durable_counter>,
+    {.calls = {{"pay", paxtor::json_call<std::string(caf::get_atom, std::string)>}},
+     .transactional = true});
   for (const auto& [name, function] : types)
     paxtor::add_actor_type(config, name, function);
 #if HAS_RELEASE_0_7
