@@ -12,12 +12,13 @@ import time
 from argparse import Namespace
 from collections import Counter
 from collections.abc import Callable
+from itertools import cycle, islice, product
 
 from faults import FAULTS, FLOODED_KEY
 from ledger import BULKY, Ledger
 from message import REQUESTS
 from network import Network
-from nodes import GATEWAYS, HOSTS, HTTP_PORTS, MIB, OLD_NODES, PORTS, VOTERS, Nodes
+from nodes import EXTRA_HOSTS, GATEWAYS, HOSTS, HTTP_PORTS, MIB, OLD_NODES, PORTS, STEADY_HOSTS, VOTERS, Nodes
 from planting import bystanders, overlooked
 from web import Pool
 
@@ -28,6 +29,7 @@ PARTS = {"chat": {"chat": 200}, "durable_chat": {"durable_chat": 400}, "carts": 
          "bulletin": {"watcher": 0, "board": 0}, "payments": {"payment": 300}, "imports": {"import": 500}, "http": {}}
 EVENTS = ("passivation", "burst", "move", "cache", *FAULTS)
 DEPLOYS = ("drain", "sigterm")
+SCALINGS = ("scale_out", "scale_in")
 PAUSE_SECONDS = 4
 FLOOD_SECONDS = 15
 # The flood's errors can fill the connection to its sender, which may then refuse large replies too.
@@ -43,16 +45,18 @@ class DayEnds(Exception):
 
 
 def other_than(host: str) -> str:
-    return HOSTS[HOSTS.index(host) - 1]
+    return STEADY_HOSTS[(HOSTS.index(host) - 1) % len(STEADY_HOSTS)]
 
 
 def plan(options: Namespace) -> list[tuple[str, str]]:
     """The events, each with its host. The deploys roll through the hosts, and the seed places the rest."""
     chance = random.Random(options.seed)
-    ways = options.deploy_by
-    events = [(ways[number % len(ways)], HOSTS[number % len(HOSTS)]) for number in range(options.deploys)]
+    events = list(islice(zip(cycle(options.deploy_by), cycle(STEADY_HOSTS)), options.deploys))
     for event in options.events:
-        events.insert(chance.randint(0, len(events)), (event, chance.choice(HOSTS)))
+        events.insert(chance.randint(0, len(events)), (event, chance.choice(STEADY_HOSTS)))
+    scalings = cycle(product(SCALINGS, EXTRA_HOSTS))
+    for place in sorted(chance.sample(range(len(events) + options.scale), options.scale)):
+        events.insert(place, next(scalings))
     # A host that dies of the flood ends the day.
     return sorted(events, key=lambda event: event[0] == "flood")
 
@@ -227,13 +231,21 @@ class Day:
         self.on_sigterm(host)
 
     def on_sigterm(self, host: str) -> None:
+        self.on_scale_in(host)
+        self.start({host: self.options.build})
+
+    def on_scale_in(self, host: str) -> None:
         self.nodes.measure_memory()
         process = self.nodes.running.pop(host)
         process.terminate()
         self.require(f"{host} had ended", lambda: process.poll() is not None, self.options.grace)
         if process.returncode != -signal.SIGTERM:
             self.record("finding", "ended_badly", f"{host} with status {process.returncode}")
+
+    def on_scale_out(self, host: str) -> None:
         self.start({host: self.options.build})
+        if not self.wait(lambda: self.ledger.moves_to[self.nodes.process_name(host)]):
+            self.record("finding", "nothing_moved", f"the cluster has moved no singleton to {host}")
 
     def on_passivation(self, _host: str) -> None:
         before = self.ledger.progress.copy()
@@ -310,7 +322,7 @@ class Day:
     def on_start(self, _host: str) -> None:
         options = self.options
         self.start({name: options.mix if options.mix and name in OLD_NODES else options.build
-                    for name in (*VOTERS, *HOSTS, *GATEWAYS)})
+                    for name in (*VOTERS, *STEADY_HOSTS, *GATEWAYS)})
         for gateway in GATEWAYS:
             self.nodes.order(gateway, f"seed {self.chance.randrange(1 << 30)}")
             self.nodes.order(gateway, "quiet 200")
@@ -380,6 +392,7 @@ class Day:
                 "messages": len(ledger.messages), "failed_requests": len(ledger.failed()),
                 "unanswered_requests": missing.count(True), "lost_messages": missing.count(False),
                 "counted_losses": ledger.counted_losses, "planted_losses": len(planted),
+                "moves": ledger.moves_to.total(),
                 "longest_wait_ms": {event: wait // 1000 for event, wait in ledger.longest_wait_us.items()},
                 "peak_memory_mib": self.nodes.peak_mib, "link_bytes": self.network.bytes(),
                 "findings": {kind: {"count": len(cases), "first": cases[:3]}

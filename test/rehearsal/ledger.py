@@ -51,6 +51,8 @@ class Ledger:
         self.latest_news: dict[str, int] = {}
         # For each key that runs: its process and its actor.
         self.instances: dict[str, tuple[str, str]] = {}
+        # For each process: the singletons that an operator or a rebalance has moved to it.
+        self.moves_to: Counter[str] = Counter()
         self.faults: list[Fault] = []
         self.progress: Counter[tuple[str, str]] = Counter()
         self.longest_wait_us: dict[str, int] = {}
@@ -68,6 +70,7 @@ class Ledger:
         self._heard: defaultdict[str, dict[str, int]] = defaultdict(dict)
         # For each instance of a topic: the events that anybody has heard.
         self._audience: defaultdict[str, set[int]] = defaultdict(set)
+        self._stop_reasons: dict[str, str] = {}
         self._unsaved: dict[str, str] = {}
         self._left: set[str] = set()
         self._found: list[tuple[str, str]] = []
@@ -115,6 +118,7 @@ class Ledger:
                     fault.counted[process] += int(subject)
             case "activated":
                 self.instances[subject] = process, detail
+                self.moves_to[process] += self._stop_reasons.pop(subject, "") == "move"
                 self.progress[verb, subject] += 1
             case "stopped":
                 self._on_stopped(subject, process, *words)
@@ -244,6 +248,7 @@ class Ledger:
     def _on_stopped(self, key: str, process: str, actor: str, reason: str) -> None:
         if self.instances.get(key) == (process, actor):
             del self.instances[key]
+            self._stop_reasons[key] = reason
         # A reset takes a topic's subscribers away for a while.
         is_cut_off = self._event == "reset" and self.faults[-1].victim == process
         has_audience = len(self._audience.pop(f"{process}.{actor}", ())) >= SETTLED_EVENTS and not is_cut_off

@@ -232,6 +232,11 @@ class Judge(unittest.TestCase):
         self.check("loaded c; saved c; loaded c")
         self.check("loaded c; loaded c; saved c", "last_save_missing")
 
+    def test_a_start_after_a_passivation_or_a_drain_is_no_move(self) -> None:
+        for reason, moves in (("move", 1), ("idle", 0), ("drain", 0)):
+            day = f"{HOSTS}; h1: stopped near 1 {reason}; h4: activated near 1; h4: activated new 2"
+            self.assertEqual(read(day.split(";")).moves_to["h4"], moves)
+
     def test_only_messages_before_the_end_must_arrive(self) -> None:
         self.check("over day; ask a>b#1; tell a>b#2")
         self.check("ask a>b#1; over day", "unanswered")

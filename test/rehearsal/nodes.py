@@ -12,7 +12,10 @@ from pathlib import Path
 from network import FAR, NEAR
 from web import ADDRESS
 
-VOTERS, HOSTS, GATEWAYS = ("v1", "v2", "v3"), ("h1", "h2", "h3"), ("g1", "g2")
+VOTERS, GATEWAYS = ("v1", "v2", "v3"), ("g1", "g2")
+# The extra ones come and go with --scale.
+STEADY_HOSTS, EXTRA_HOSTS = ("h1", "h2", "h3"), ("h4", "h5")
+HOSTS = STEADY_HOSTS + EXTRA_HOSTS
 # g2 does not listen.
 PORTS = {name: port for port, name in enumerate((*VOTERS, *HOSTS, "g1"), 4801)}
 HTTP_PORTS = {name: port + 100 for name, port in PORTS.items()}
@@ -44,6 +47,8 @@ class Nodes:
                     "PAXTOR_MOVE_TIMEOUT": f"{self.options.move_timeout}s",
                     "PAXTOR_HTTP": f"{ADDRESS}:{HTTP_PORTS[name]}", "PAXTOR_HTTP_CALLS": "on"}
         is_voter = name in VOTERS
+        if is_voter and self.options.scale:
+            env["PAXTOR_REBALANCE_AFTER"] = "2s"
         command = [build["paxtor"], "node", "--data-dir", name, "--first-start"] if is_voter else [build["service"]]
         # The limit counts each thread's whole stack.
         limits = ["prlimit", f"--data={self.options.memory * MIB}:", f"--stack={MIB}", "--core=0"]

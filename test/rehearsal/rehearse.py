@@ -15,7 +15,7 @@ import tempfile
 from collections.abc import Callable, Collection
 from pathlib import Path
 
-from day import DEPLOYS, EVENTS, PARTS
+from day import DEPLOYS, EVENTS, PARTS, SCALINGS
 from network import UNSHARE, why_unavailable
 from nodes import GATEWAYS, HOSTS, VOTERS
 
@@ -57,6 +57,8 @@ def parse_options() -> argparse.Namespace:
         "the three hosts until their first deploy")
     add("--deploys", metavar="N", type=within(0, 10_000), default=6, help="restarts of one host after the other")
     add("--deploy-by", metavar="LIST", type=some_of(DEPLOYS), default=",".join(DEPLOYS), help="these take turns")
+    add("--scale", metavar="N", type=within(0, 10_000), default=0, help="so often a host comes or goes, while the "
+        "cluster balances itself")
     add("--events", metavar="LIST", type=some_of(EVENTS), default=",".join(EVENTS), help="the other events, or none")
     add("--without", metavar="LIST", type=some_of(PARTS), default="none", help=f"parts to omit: {', '.join(PARTS)}")
     add("--seed", metavar="N", type=int, default=1, help="decides the order of the events, and the calls")
@@ -96,9 +98,9 @@ def play(options: argparse.Namespace, build: dict[str, str]) -> dict:
 def column(result: dict) -> dict[str, object]:
     rows = {"": result["build"]}
     for field in ("seconds", "messages", "failed_requests", "unanswered_requests", "lost_messages", "counted_losses",
-                  "planted_losses"):
+                  "planted_losses", "moves"):
         rows[field.replace("_", " ")] = result[field]
-    for event in ("calm", *DEPLOYS, *EVENTS):
+    for event in ("calm", *DEPLOYS, *SCALINGS, *EVENTS):
         rows[f"longest wait, {event} (ms)"] = result["longest_wait_ms"].get(event, "-")
     for role, names in (("host", HOSTS), ("gateway", GATEWAYS), ("voter", VOTERS)):
         rows[f"peak memory, {role} (MiB)"] = max(result["peak_memory_mib"].get(name, 0) for name in names)

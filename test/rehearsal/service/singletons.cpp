@@ -319,6 +319,18 @@ caf::behavior quiet(caf::event_based_actor* /*self*/) {
   return clerk();
 }
 
+#if HAS_RELEASE_0_7
+paxtor::actor_type_options options_of(const std::string& type) {
+  paxtor::actor_type_options options;
+  options.quits_when_ready = type == "poller";
+#if HAS_RELEASE_0_8
+  // A flood and a cache need these to stay where they are.
+  options.rebalance = type != "indexer" && type != "quiet" && type != "renderer";
+#endif
+  return options;
+}
+#endif
+
 } // namespace
 
 caf::behavior watcher([[maybe_unused]] caf::event_based_actor* self, const std::string& name) {
@@ -355,12 +367,14 @@ void add_singleton_types(caf::actor_system_config& config) {
     config, "account", &tracked<account, durable_counter>,
     {.calls = {{"pay", paxtor::json_call<std::string(caf::get_atom, std::string)>}},
      .transactional = true});
+#if HAS_RELEASE_0_7
+  for (const auto& [name, function] : types)
+    paxtor::add_actor_type(config, name, function, options_of(name));
+  paxtor::add_actor_type(config, "bulletin", &tracked<bulletin>, options_of("bulletin"));
+  paxtor::add_actor_type(config, "poller", &tracked<poller>, options_of("poller"));
+#else
   for (const auto& [name, function] : types)
     paxtor::add_actor_type(config, name, function);
-#if HAS_RELEASE_0_7
-  paxtor::add_actor_type(config, "bulletin", &tracked<bulletin>);
-  paxtor::add_actor_type(config, "poller", &tracked<poller>, {.quits_when_ready = true});
-#else
   paxtor::add_actor_type(config, "poller", &tracked<poller>);
 #endif
 }
