@@ -220,6 +220,7 @@ sql_file::~sql_file() {
     return;
   sqlite3_exec(db_.get(), "ROLLBACK", nullptr, nullptr, nullptr);
   if (free_bytes() < reserved_log_bytes_) {
+    sqlite3_wal_checkpoint(db_.get(), "main");
     sqlite3_db_config(db_.get(), SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, nullptr);
     return;
   }

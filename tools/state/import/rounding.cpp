@@ -81,9 +81,8 @@ struct close_numbers {
   [[nodiscard]] std::optional<rounded_number> find_rounded(double value, bool tool_rounds) const {
     const auto lost = std::ranges::find_if(
       by_text, [](const auto& number) { return number.second.after < number.second.before; });
-    const auto known = std::ranges::find_if(by_text, [](const auto& number) {
-      return number.second.before > 0 || number.second.is_typed;
-    });
+    const auto typed =
+      std::ranges::find_if(by_text, [](const auto& number) { return number.second.is_typed; });
     for (const auto& [text, count] : by_text) {
       if (count.after == 0 || !looks_like_double(text, value))
         continue;
@@ -93,7 +92,7 @@ struct close_numbers {
       if (count.before > 0 || count.is_typed || was_float)
         continue;
       // An exact tool may count on from an id that it keeps.
-      return rounded_number{(known != by_text.end() ? known->first : "a number") + " to " + text,
+      return rounded_number{(typed != by_text.end() ? typed->first : "a number") + " to " + text,
                             tool_rounds};
     }
     return std::nullopt;
