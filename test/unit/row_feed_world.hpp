@@ -110,10 +110,13 @@ struct row_feed_world {
   [[nodiscard]] states_by_row truth() const {
     states_by_row all;
     for (const auto kind : {state_kind::singleton, state_kind::lock}) {
-      const auto list = real.query(query_states{kind, true});
-      REQUIRE(list.next.empty());
-      for (const auto& state : list.states)
-        all[row_key(kind, state.key)] = state;
+      query_states page{kind, true};
+      do {
+        const auto list = real.query(page);
+        for (const auto& state : list.states)
+          all[row_key(kind, state.key)] = state;
+        page.after = list.next;
+      } while (!page.after.empty());
     }
     return all;
   }
