@@ -317,9 +317,9 @@ void connection::on_reply(reply answer) {
 }
 
 void connection::end_exchange() {
+  stream_.reset();
   if (is_kept_)
     return enter(phase::idle);
-  stream_.reset();
   is_served_ = false;
   if (socket_.tls)
     ::SSL_shutdown(socket_.tls.get());

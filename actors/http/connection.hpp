@@ -60,8 +60,8 @@ struct service {
 /// Logs the exception that is being handled, and makes the answer for it.
 [[nodiscard]] reply report_exception();
 
-/// It refuses by itself what nobody can answer: request_reader.hpp, access.hpp, capacity.hpp, a late
-/// request, and a host that this node is not (DNS rebinding). Only the server's loop uses it.
+/// It refuses by itself what nobody can answer: request_reader.hpp, access.hpp, capacity.hpp, late
+/// requests, and a host that this node is not (DNS rebinding). Only the server's loop uses it.
 class connection {
 public:
   using clock = std::chrono::steady_clock;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <system_error>
 #include <utility>
 
@@ -33,6 +34,38 @@ reply file(std::string_view name) {
   if (found == all.end())
     return refusal(404, "the dashboard has no such file: open /");
   return {200, std::string{found->type}, std::string{found->content}};
+}
+
+/// A call that has come before its node exists. A proxy uses a port as soon as it is open, and
+/// would pass a 503 on to its client.
+class early_call : public reply_stream {
+public:
+  /// `again` gets the call after a pause, with so much less time.
+  early_call(const responder& client, request asked, std::chrono::milliseconds timeout,
+             handler again) {
+    asked.query.erase("timeout");
+    asked.query.emplace("timeout", std::to_string((timeout - pause).count()) + "ms");
+    timer_.emplace(client.loop(), [client, asked = std::move(asked), again = std::move(again)] {
+      again(asked, client);
+    });
+    timer_->set(net::timer::clock::now() + pause);
+  }
+  void next() override {}
+
+  static constexpr std::chrono::milliseconds pause{50};
+
+private:
+  std::optional<net::timer> timer_;
+};
+
+/// Only small calls wait, because no share bounds their bytes yet.
+reply answer_while_starting(const request& asked, const handler& again) {
+  if (asked.is_call && asked.body.size() <= small_body_bytes)
+    if (const auto wanted = read_call(asked); wanted && wanted->timeout > early_call::pause)
+      return {.stream = [asked, again, timeout = wanted->timeout](const responder& client) {
+        return std::make_unique<early_call>(client, asked, timeout, again);
+      }};
+  return refusal(asked, 503, "this node is starting: try again in a second");
 }
 
 /// `option` names the address in errors.
@@ -149,7 +182,7 @@ void door::answer(request what, const responder& client) {
       refusal(404, "there is no such page: try /, /metrics, /livez, /readyz or /api/v1/cluster"));
   const auto routes = current_api();
   if (!routes)
-    return client.send(refusal(what, 503, "this node is starting: try again in a second"));
+    return client.send(answer_while_starting(what, std::bind_front(&door::answer, this)));
   if (what.is_call)
     return call(std::move(what), client);
   const auto query = [routes, what] {

@@ -45,6 +45,7 @@ BEGIN {
   drives["host_actor"] = " session/singleton/host "
   drives["durable_core"] = " session/durable/turn_runner session/durable/unknown_data "
   drives["once_relay"] = " session/durable/once_caller session/durable/drawn_keys "
+  drives["json_caller"] = " session/durable/once_caller "
   drives["instance_state"] = " session/durable/recent_refusals "
   drives["save_messages"] = " session/singleton/host_output session/durable/save_queue session/durable/delivery " \
                             "session/durable/message_order "
