@@ -78,7 +78,9 @@ caf::behavior bench_purse(caf::event_based_actor* self) {
 } // namespace
 
 void add_bench_account(caf::actor_system_config& config) {
-  add_durable_type(config, bench_account_type, bench_account);
+  add_durable_type(config, bench_account_type, bench_account,
+                   {.calls = {{"credit", json_call<std::int64_t(once, credit_atom)>},
+                              {"income", json_call<std::int64_t(income_atom)>}}});
   add_actor_type(config, bench_purse_type, bench_purse);
 }
 

@@ -477,6 +477,7 @@ Example:
   paxtor bench balance
   paxtor bench overload
   paxtor bench handles
+  paxtor bench http --tls
   paxtor bench follow --part latency,lag)");
   app.callback([args, &line, &app] {
     if (!line.chosen)
@@ -527,6 +528,7 @@ Example:
   add_bench_overload(app, line);
   add_bench_handles(app, line);
   add_bench_follow(app, line);
+  add_bench_http(app, line);
 }
 
 } // namespace paxtor::tools

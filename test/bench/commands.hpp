@@ -19,5 +19,6 @@ void add_bench_balance(CLI::App& app, command_line& line);
 void add_bench_overload(CLI::App& app, command_line& line);
 void add_bench_handles(CLI::App& app, command_line& line);
 void add_bench_follow(CLI::App& app, command_line& line);
+void add_bench_http(CLI::App& app, command_line& line);
 
 } // namespace paxtor::tools

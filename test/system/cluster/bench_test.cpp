@@ -84,6 +84,21 @@ TEST_CASE("bench: the bank's rows say what a request costs") {
   CHECK(!json.contains("reads"));
 }
 
+TEST_CASE("bench: http gives rates and memory, and leaves no certificate") {
+  const marked mark;
+  const scratch files;
+  const auto result = mark.run({"bench", "http", "--tls", "--connections", "256", "--seconds",
+                                "0.1", "--dir", files.file(""), "--json"},
+                               {}, 5 * in_time);
+  REQUIRE_MESSAGE(result.status == 0, result.err);
+  const auto json = result.json();
+  REQUIRE(json["rates"].size() == 4);
+  for (const auto& row : json["rates"])
+    CHECK(row["count"] >= row["clients"]);
+  CHECK(json["memory"][0]["connections"] == 256);
+  CHECK(empty(files));
+}
+
 TEST_CASE("bench: voters come back and a standby catches up while many locks are held") {
   const marked mark;
   const scratch files;
