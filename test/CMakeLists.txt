@@ -108,7 +108,7 @@ if(PAXTOR_BUILD_TOOLS)
 endif()
 
 if(PAXTOR_BUILD_TOOLS AND NOT PAXTOR_SANITIZE)
-  foreach(part IN ITEMS Authority WrongFiles Renewal Lists Readers Rights)
+  foreach(part IN ITEMS Authority WrongFiles Renewal Lists Readers Callers Rights)
     add_test(NAME "certs: ${part}" COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/system/certs/certs_test.py"
                                            $<TARGET_FILE:paxtor_program> ${part})
     set_tests_properties("certs: ${part}" PROPERTIES LABELS certs TIMEOUT 600)
@@ -120,6 +120,10 @@ if(PAXTOR_BUILD_TOOLS AND PAXTOR_BUILD_EXAMPLES AND NOT PAXTOR_SANITIZE)
            COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/system/clients/clients_test.py"
                    $<TARGET_FILE:paxtor_program> $<TARGET_FILE:example-ticket_shop>)
   set_tests_properties("clients: curl, Python and Node call the ticket shop" PROPERTIES LABELS clients TIMEOUT 600)
+  add_test(NAME "clients: thousands of connections, and a frozen host"
+           COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/system/clients/crowd_test.py"
+                   $<TARGET_FILE:paxtor_program> $<TARGET_FILE:example-ticket_shop>)
+  set_tests_properties("clients: thousands of connections, and a frozen host" PROPERTIES LABELS clients TIMEOUT 600)
 endif()
 
 # Needs packages of its own, so it is a part of its own of `./tools/check --deep`.

@@ -12,11 +12,14 @@ import os
 import re
 import shlex
 import shutil
+import socket
 import ssl
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "compat"))
@@ -468,6 +471,63 @@ class Readers(Case):
             error = json.load(answer)
             self.assertEqual((answer.status, error["outcome"]), (status, "not_done"), folder)
             self.assertIn(text, error["error"])
+
+
+class Callers(Case):
+    """Connections of calls, which stay open. No host offers the call, so a trusted client gets 404."""
+
+    CALL = b"POST /api/v1/call/a/b/c HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.http = free_port(self.cleanup)
+        self.start_voters({"a": f"--http 127.0.0.1:{self.http} --http-calls"})
+
+    def connect(self, name: str) -> ssl.SSLSocket:
+        context = ssl.create_default_context(cafile="certs/ca.pem")
+        context.load_cert_chain(f"certs/{name}/node.pem", f"certs/{name}/node.key")
+        plain = socket.create_connection(("127.0.0.1", self.http), PATIENCE)
+        return self.cleanup.enter_context(context.wrap_socket(plain, server_hostname="localhost"))
+
+    def call(self, connection: ssl.SSLSocket) -> tuple[int, str]:
+        connection.sendall(self.CALL + b"\r\n")
+        with http.client.HTTPResponse(connection) as answer:
+            answer.begin()
+            answer.read()
+            return answer.status, answer.headers["Connection"]
+
+    def test_many_handshakes_at_once_beside_an_open_connection(self) -> None:
+        pooled = self.connect("alice")
+        with ThreadPoolExecutor(200) as threads:
+            for answer in threads.map(lambda _: self.call(self.connect("jobs")), range(200)):
+                self.assertEqual([answer, self.call(pooled)], [(404, "keep-alive")] * 2)
+
+    def test_pipelined_calls_in_records_of_their_own(self) -> None:
+        connection = self.connect("jobs")
+        for _ in range(200):
+            connection.sendall(self.CALL + b"\r\n")
+        connection.sendall(self.CALL + b"Connection: close\r\n\r\n")
+        with connection.makefile("rb") as answers:
+            self.assertEqual(answers.read().count(b"HTTP/1.1 404 "), 201)
+
+    def test_a_revoked_certificate_loses_its_connection(self) -> None:
+        revoked, other = self.connect("jobs"), self.connect("alice")
+        self.assertEqual([self.call(revoked), self.call(other)], [(404, "keep-alive")] * 2)
+        self.ok("certs revoke jobs")
+        self.assertEqual(revoked.recv(1), b"")
+        self.assertEqual(self.call(other), (404, "keep-alive"))
+
+    def test_an_expiring_certificate_is_told_to_reconnect_and_then_loses_its_connection(self) -> None:
+        write("index", "")
+        write("ca.cnf", "[ca]\ndefault_ca=it\n[it]\ndatabase=index\nrand_serial=yes\nnew_certs_dir=.\n"
+                        "default_md=sha256\ncopy_extensions=copy\npolicy=any\n[any]\ncommonName=supplied\n")
+        openssl("req -new -key certs/jobs/node.key -subj /CN=jobs -addext subjectAltName=URI:paxtor://*/* -out csr")
+        end = time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + 12))
+        openssl("ca -batch -notext -config ca.cnf -cert certs/ca.pem -keyfile certs/ca.key -in csr "
+                f"-out certs/jobs/node.pem -enddate {end}")
+        idle = self.connect("jobs")
+        self.assertEqual(self.call(self.connect("jobs")), (404, "close"))
+        self.assertEqual(idle.recv(1), b"")
 
 
 class Rights(Case):
