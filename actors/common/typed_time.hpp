@@ -18,7 +18,7 @@ enum class missing_zone : std::uint8_t { local, refused };
 
 /// Reads a duration before `now` ("90min", "1h 30m ago"), a date ("2026-01-31"), a date and time
 /// ("2026-01-31 03:12", "2026-01-31T03:12:11.5+01:00") or a time of the local day ("03:12:11").
-/// It also reads Unix times, and the English forms of common tools ("Sat Jan 31 03:12:11 UTC 2026").
+/// It also reads Unix times, and the forms of common tools ("Sat Jan 31 03:12:11 UTC 2026").
 [[nodiscard]] result<wall_time> parse_past_time(const std::string& text, wall_time now,
                                                 missing_zone zone);
 
