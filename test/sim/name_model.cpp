@@ -20,7 +20,7 @@ bool votes(const registry::open_session& host) {
 bool can_host(const registry::open_session& host, const registry::singleton_spec& what,
               std::uint64_t schema) {
   const auto reads_schema = [&](const std::string& tag) {
-    return tag.starts_with(what.type + "@")
+    return tag.starts_with(what.type + "@") && !registry::is_rebalance_tag(tag)
            && std::stoull(tag.substr(what.type.size() + 1)) >= schema;
   };
   if (schema != 0 && std::none_of(host.types.begin(), host.types.end(), reads_schema))
