@@ -297,7 +297,10 @@ caf::actor json_caller::handle_of(const std::string& type, const key& name) {
 
 void json_caller::send_try(call_id id) {
   const auto& open = calls_.at(id);
-  requests_.send(open.singleton, open.message, open.tries.deadline(),
+  // A client cannot safely repeat a call without a key, so that runs also after its timeout.
+  const bool has_key = !open.request.idempotency_key.empty();
+  requests_.send(open.singleton, open.message,
+                 has_key ? open.tries.deadline() : session::no_deadline,
                  [this, id](const caf::message& reply) { on_reply(id, reply); });
 }
 
