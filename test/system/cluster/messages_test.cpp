@@ -258,7 +258,8 @@ TEST_CASE_FIXTURE(post_office, "messages: one whose effect an import erases runs
   const auto result =
     run({"state", "import", files.write("undo", undo), "--overwrite", "--restart"});
   REQUIRE_MESSAGE(result.status == 0, result.err);
-  CHECK(contains(result.err, R"(forgets 1 durable message from "shop")"));
+  CHECK(contains(result.err, "forgets 1 durable message"));
+  CHECK(contains(result.err, R"(because "shop" is)"));
   ask("shop", {{"add", 1}});
   await_state("shop", "outcomes", R"([["private", "answered"]])");
   CHECK(ask("stock")["received"].dump() == R"(["private"])");
