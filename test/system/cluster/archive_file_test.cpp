@@ -1,16 +1,20 @@
 // The archive's file and its times, with voters that are pure classes and a clock that tests set.
 
 #include <algorithm>
+#include <array>
 #include <filesystem>
 #include <fstream>
 #include <future>
+#include <iostream>
 #include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include <fcntl.h>
 #include <sched.h>
 #include <sys/mount.h>
+#include <unistd.h>
 
 #include "libpaxtor/base/digest.hpp"
 #include "test/system/cluster/sql_reader.hpp"
@@ -18,6 +22,7 @@
 #include "test/unit/row_feed_world.hpp"
 #include "tools/state/archive/archive_reader.hpp"
 #include "tools/state/archive/archive_writer.hpp"
+#include "tools/state/archive/output_spool.hpp"
 
 namespace archive_file_test {
 
@@ -149,10 +154,17 @@ TEST_CASE("archive: each moment equals the state at its log position, whatever i
 }
 
 TEST_CASE("archive: a key with thousands of versions has each of them, also after pruning") {
-  archived_world w{1, 4000s};
+  archived_world w{1, 4200s};
   for (int version = 0; version < 4300; ++version)
     w.save(std::to_string(version));
-  CHECK(w.check_moments() == 4006);
+  CHECK(w.check_moments() == 4206);
+  // These are more moments than one step prunes.
+  w.keep = 1s;
+  w.restart();
+  while (w.writer->prune())
+    w.writer->commit();
+  w.writer->commit();
+  CHECK(w.check_moments() == 7);
 }
 
 TEST_CASE("archive: it grows with the changes alone") {
@@ -390,6 +402,36 @@ TEST_CASE("archive: changes has all keys that an undo needs, and versions all da
   w.id = w.id.next();
   w.add_moment();
   CHECK(ask({"changes", "--only-keys"}).out == "\"payee\"\n\"quiet\"\n");
+  // An erasure counts for the type that the key had.
+  w.save("");
+  CHECK(count({"--type", "job"}) == 23);
+}
+
+TEST_CASE("archive: output keeps its order if a pager goes on before the command ends") {
+  std::array<int, 2> ends{};
+  REQUIRE(::pipe2(ends.data(), O_CLOEXEC | O_NONBLOCK) == 0);
+  const std::string filler(static_cast<std::size_t>(::fcntl(ends[0], F_GETPIPE_SZ)), 'x');
+  std::string shown;
+  const auto read_pipe = [&] {
+    auto bytes = filler;
+    if (const auto size = ::read(ends[0], bytes.data(), bytes.size()); size > 0)
+      shown.append(bytes, 0, static_cast<std::size_t>(size));
+  };
+  std::cout.flush();
+  const int usual_output = ::dup(STDOUT_FILENO);
+  ::dup2(ends[1], STDOUT_FILENO);
+  paxtor::tools::with_spooled_output([&] {
+    std::cout << filler << "spooled" << std::flush;
+    read_pipe();
+    std::cout << ", later";
+    return 0;
+  });
+  ::dup2(usual_output, STDOUT_FILENO);
+  read_pipe();
+  for (const int fd : {usual_output, ends[0], ends[1]})
+    ::close(fd);
+  REQUIRE(shown.starts_with(filler));
+  CHECK(shown.substr(filler.size()) == "spooled, later");
 }
 
 TEST_CASE("archive: a damaged file is refused, and never misread") {

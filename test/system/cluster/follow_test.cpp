@@ -268,6 +268,15 @@ TEST_CASE_FIXTURE(followed_cluster, "follow: it says so if its filter finds noth
   CHECK(follow({"--type", "order", "--after", cursor}).err == "");
 }
 
+TEST_CASE_FIXTURE(followed_cluster, "follow: --until-current reads all pages, also for a mirror") {
+  import(many_carts());
+  const auto output = must({"follow", "--until-current"});
+  REQUIRE(contains(output, R"("kind":"cursor")"));
+  CHECK(json_lines(output).back()["kind"] == "current");
+  must({"mirror", file, "--until-current"});
+  CHECK(sql_reader{file}("SELECT count(*) FROM singletons") == "300");
+}
+
 TEST_CASE_FIXTURE(followed_cluster, "follow: it outlasts a stalled reader and a lost majority") {
   import(many_carts());
   const auto stalled = start({"follow", "--ttl", "2s"});

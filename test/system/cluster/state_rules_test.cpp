@@ -10,6 +10,7 @@
 #include "libpaxtor/base/cbor.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/base/text.hpp"
+#include "libpaxtor/session/durable/delivery.hpp"
 #include "libpaxtor/session/durable/feed_changes.hpp"
 #include "libpaxtor/session/durable/named_alarms.hpp"
 #include "libpaxtor/session/durable/outgoing_message.hpp"
@@ -227,6 +228,17 @@ TEST_CASE("state import: a message is judged by both of its ends") {
     CHECK(judge(sending, idle, {missing, 55, {"m"}}) == "dropped 7");
     CHECK(judge(sending, idle, {missing, 55}) == "dropped ");
     CHECK(judge(answering, idle, {missing, 55}) == "loses_effect 7");
+  }
+  SUBCASE("it is an edit of the cluster's version") {
+    context.file_version = idle.version;
+    CHECK(judge(answering, idle, {missing, 55}) == "loses_effect 7");
+  }
+  SUBCASE("a withdrawn message has not run") {
+    auto refusing = idle;
+    refusing.parts["in:m"] = paxtor::encode(
+      session::stored_answer{{paxtor::blob{std::string{session::withdrawn_answer}}}, "7"});
+    CHECK(judge(refusing, idle, {missing, 55}).empty());
+    CHECK(judge(sending, idle, tools::message_end_of(missing, refusing)) == "dropped ");
   }
   SUBCASE("it is newer") {
     context.file_version = 60;
