@@ -98,9 +98,8 @@ void connection::on_ready() {
       phase_ = phase::handshake_due;
       [[fallthrough]];
     case phase::handshake_due:
-      return watcher_.wait_for({});
     case phase::waiting:
-      // This is a pipelined request, or the end of the client's side. A script may close that, and
+      // In a call, this is a pipelined request, or the client's end. A script may close its side, and
       // still wait for its answer. To stop watching only now saves each call two system calls.
       return watcher_.wait_for({});
     case phase::awaiting_piece:

@@ -163,7 +163,7 @@ private:
   }
 
   template <class Report, class Query>
-  [[nodiscard]] Report ask(Query query) const {
+  [[nodiscard]] Report ask(const Query& query) const {
     const auto report = await<Report>(node().system(), napper_patience, query);
     if (!report)
       throw std::runtime_error{describe(report.error())};

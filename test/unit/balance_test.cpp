@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include <nlohmann/json.hpp>
+
 #include "libpaxtor/session/voter/balancer.hpp"
 #include "test/unit/cluster_world.hpp"
 

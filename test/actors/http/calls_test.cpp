@@ -268,6 +268,7 @@ TEST_CASE_FIXTURE(purses, "http calls: a node that leaves turns unready, and ans
     const auto last = next_answer(client);
     CHECK(last.json()["reply"] == 1);
     CHECK(last.header("Connection") == "close");
+    left.wait();
   }
   SUBCASE("as unknown, when its grace period is over") {
     gateway.drain_and_leave(50ms);
