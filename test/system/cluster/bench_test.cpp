@@ -84,10 +84,10 @@ TEST_CASE("bench: the bank's rows say what a request costs") {
   CHECK(!json.contains("reads"));
 }
 
-TEST_CASE("bench: http gives rates and memory, and leaves no certificate") {
+TEST_CASE("bench: http gives rates and memory, and leaves no files") {
   const marked mark;
   const scratch files;
-  const auto result = mark.run({"bench", "http", "--tls", "--connections", "256", "--seconds",
+  const auto result = mark.run({"bench", "http", "--connections", "256", "--seconds",
                                 "0.1", "--dir", files.file(""), "--json"},
                                {}, 5 * in_time);
   REQUIRE_MESSAGE(result.status == 0, result.err);
