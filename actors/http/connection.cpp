@@ -99,7 +99,7 @@ void connection::on_ready() {
       [[fallthrough]];
     case phase::handshake_due:
     case phase::waiting:
-      // In a call, this is a pipelined request, or the client's end. A script may close its side, and
+      // A call's client has pipelined a request, or closed its side. A script may do that, and
       // still wait for its answer. To stop watching only now saves each call two system calls.
       return watcher_.wait_for({});
     case phase::awaiting_piece:
