@@ -6,6 +6,7 @@
 #include <utility>
 
 #include <openssl/x509v3.h>
+#include <poll.h>
 #include <strings.h>
 #include <sys/socket.h>
 
@@ -120,6 +121,9 @@ void connection::on_ready() {
 void connection::shake_hands() {
   std::string ignored; // The node's connector logs the news of the certificates.
   if (!socket_.tls) {
+    // The client has cancelled its handshake, so spare the key exchange and the signature.
+    if (socket_.has(POLLRDHUP))
+      return close();
     socket_.tls = net::make_tls_session(shared_.tls->context(ignored).get(), socket_.fd(), true);
     if (!socket_.tls)
       return close();

@@ -26,9 +26,9 @@ constexpr int accepts_per_turn = 64;
 constexpr std::chrono::milliseconds accept_pause{10};
 /// One look at all deadlines costs less than a timer for each phase of each call.
 constexpr std::chrono::milliseconds sweep_interval{250};
-/// The bounds of the time that handshakes, or checks of certificates, take from a turn of the loop.
-constexpr std::chrono::milliseconds shortest_tls_slice{1};
-constexpr std::chrono::milliseconds longest_tls_slice{25};
+/// The time that handshakes or checks of certificates may take from a turn of the loop. With less,
+/// a pool dials faster than it gets connections, because each call that finds none free dials.
+constexpr std::chrono::milliseconds tls_slice{25};
 /// A round trip to a proxy, and the pause between two looks at the callers of a node that stops.
 constexpr std::chrono::milliseconds stop_step{5};
 
@@ -78,11 +78,9 @@ void server::account_for(connection_id id, client& changed) {
     evictable_.emplace(since.emplace(clock::now()), id);
   const bool is_due = link.current() == connection::phase::handshake_due;
   if (!std::exchange(changed.awaits_handshake, is_due) && is_due) {
-    if (handshakes_.empty()) {
-      handshakes_paused_ = clock::now();
+    if (handshakes_.empty())
       loop_.post([this] { shake_hands(); });
-    }
-    handshakes_.insert(id);
+    handshakes_.push(id);
   }
   if (is_closed)
     clients_.erase(id);
@@ -176,15 +174,9 @@ void server::pause_accepting() {
 }
 
 void server::shake_hands() {
-  // Handshakes and open connections each get half of the loop's time, if both want it.
-  const auto began = clock::now();
-  const auto end = began
-                   + std::clamp<clock::duration>(began - handshakes_paused_, shortest_tls_slice,
-                                                 longest_tls_slice);
-  do {
-    with_connection(handshakes_.extract(handshakes_.begin()).value(), &connection::shake_hands);
-    handshakes_paused_ = clock::now();
-  } while (!handshakes_.empty() && handshakes_paused_ < end);
+  const auto end = clock::now() + tls_slice;
+  while (!handshakes_.empty() && clock::now() < end)
+    with_connection(handshakes_.pop(), &connection::shake_hands);
   if (!handshakes_.empty())
     loop_.post([this] { shake_hands(); });
 }
@@ -197,7 +189,7 @@ void server::sweep() {
     auto& [id, known] = *next++;
     // After a reload each certificate is verified again, which may take several sweeps. Requests
     // and replies do not rely on this: they check for themselves.
-    if (options_.tls && clock::now() < now + longest_tls_slice
+    if (options_.tls && clock::now() < now + tls_slice
         && !known.link.why_distrusted().empty())
       with_connection(id, &connection::close);
     else if (known.link.is_late(now))

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "actors/http/connection.hpp"
+#include "actors/http/handshake_queue.hpp"
 #include "actors/http/responder.hpp"
 
 namespace paxtor::http {
@@ -98,10 +99,8 @@ private:
   std::set<std::pair<clock::time_point, connection_id>> evictable_;
   /// Since when clients wait in the kernel's queue for want of room.
   std::optional<clock::time_point> full_since_;
-  /// The oldest connection goes first, so few handshakes are half done, and hold their buffers.
   /// While this is not empty, a task for `shake_hands` is posted.
-  std::set<connection_id> handshakes_;
-  clock::time_point handshakes_paused_{};
+  handshake_queue handshakes_;
   /// Each has a thread of its own. Those that are done go when the next begins.
   std::vector<std::future<void>> queries_;
 };

@@ -9,6 +9,7 @@
 #include "actors/durable/call_shares.hpp"
 #include "actors/durable/json_request.hpp"
 #include "actors/http/capacity.hpp"
+#include "actors/http/handshake_queue.hpp"
 
 namespace http_capacity_test {
 
@@ -77,6 +78,19 @@ TEST_CASE("call shares: large arguments have shares too") {
   // Release 0.7.0 took 64 such calls with any limit of files.
   call_shares few{with_file_limit(1024).max_kept()};
   CHECK(fill_key(few, {1, "busy", largest}) >= 64);
+}
+
+TEST_CASE("http, tls: the newest handshake goes first, but later clients delay none") {
+  paxtor::http::handshake_queue due;
+  for (const auto id : {2U, 3U, 1U})
+    due.push(id);
+  std::string order;
+  for (std::uint64_t later = 4; !due.empty(); ++later) {
+    order += std::to_string(due.pop());
+    if (later <= 7)
+      due.push(later);
+  }
+  CHECK(order == "3216547");
 }
 
 } // namespace http_capacity_test

@@ -4,6 +4,7 @@
 #include <string>
 
 #include <openssl/ssl.h>
+#include <sys/socket.h>
 
 #include "test/actors/authority.hpp"
 #include "test/actors/http/web.hpp"
@@ -117,6 +118,29 @@ TEST_CASE("http, tls: with certificates it may listen on any address") {
   options.http = "0.0.0.0:0";
   web_node a{options};
   CHECK(asked(a.port, ca.files(), "127.0.0.1") == 200);
+}
+
+TEST_CASE("http, tls: a client that has hung up gets no handshake") {
+  const authority ca;
+  const web_node a{with(ca)};
+  const paxtor::net::tls_context context{SSL_CTX_new(TLS_client_method()), SSL_CTX_free};
+  const paxtor::net::tls_session session{SSL_new(context.get())};
+  SSL_set_bio(session.get(), BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
+  REQUIRE(SSL_connect(session.get()) < 0);
+  char hello[4096];
+  std::size_t size = 0;
+  REQUIRE(BIO_read_ex(SSL_get_wbio(session.get()), hello, sizeof(hello), &size) == 1);
+  const auto is_answered = [&](bool hangs_up) {
+    const line socket{a.port};
+    // With MSG_MORE the hello and the end arrive together, unless this thread stalls between them.
+    REQUIRE(::send(socket.fd(), hello, size, hangs_up ? MSG_MORE : 0) > 0);
+    if (hangs_up)
+      ::shutdown(socket.fd(), SHUT_WR);
+    char first = 0;
+    return ::recv(socket.fd(), &first, 1, 0) > 0;
+  };
+  CHECK(is_answered(false));
+  CHECK(eventually([&] { return !is_answered(true); }));
 }
 
 } // namespace http_tls_test
