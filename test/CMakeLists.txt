@@ -123,7 +123,8 @@ if(PAXTOR_BUILD_TOOLS AND PAXTOR_BUILD_EXAMPLES AND NOT PAXTOR_SANITIZE)
   add_test(NAME "clients: thousands of connections, and a frozen host"
            COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/system/clients/crowd_test.py"
                    $<TARGET_FILE:paxtor_program> $<TARGET_FILE:example-ticket_shop>)
-  set_tests_properties("clients: thousands of connections, and a frozen host" PROPERTIES LABELS clients TIMEOUT 600)
+  set_tests_properties("clients: thousands of connections, and a frozen host"
+                       PROPERTIES LABELS clients TIMEOUT 600 SKIP_REGULAR_EXPRESSION "\nOK .skipped=")
 endif()
 
 # Needs packages of its own, so it is a part of its own of `./tools/check --deep`.
