@@ -48,6 +48,7 @@ result<actors::release_policies> actors::policies_for(const std::string& written
                           .mailboxes_follow_memory = knows_0_6,
                           .refuses_catch_all = release >= release_number(0, 7),
                           .reset_keeps_owners = release != release_number(0, 6),
+                          .handle_is_one_queue = release != release_number(0, 7),
                           .keeps_http_connections = knows_0_8};
 }
 

@@ -29,6 +29,9 @@ struct release_policies {
   /// After a reset, the actors that the peer has kept stay while this node has a lock owner. Only
   /// 0.6 ended them: earlier releases kept each actor whose handle they had sent.
   bool reset_keeps_owners = true;
+  /// In a move, a request does not overtake the one-way messages of other senders. Only 0.7 let it,
+  /// and so moved a singleton quickly even if each such message makes it call itself.
+  bool handle_is_one_queue = true;
   /// The connection of an HTTP call stays open, and a process that stops closes that port early.
   bool keeps_http_connections = true;
 };

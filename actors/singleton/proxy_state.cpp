@@ -284,10 +284,11 @@ void proxy_state::let_pass(session::passage_for senders) {
                || instance->reason() != stop_reason::none);
   };
   std::size_t offered = 0;
-  auto passed = waiting_.let_pass(is_admitted, [&](waiting_message& message) {
+  const auto pass_on = [&](waiting_message& message) {
     return held_ && ++offered <= messages_per_part
            && pass_waiting(held_.get(), message.element, message.bytes);
-  });
+  };
+  auto passed = waiting_.let_pass(is_admitted, pass_on, table_->policies().handle_is_one_queue);
   for (const auto& message : passed)
     set_waiting_bytes(waiting_bytes_ - message.bytes);
   asked_ = asked_ && !waiting_.empty();

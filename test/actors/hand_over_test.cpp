@@ -188,7 +188,14 @@ TEST_CASE_FIXTURE(deploy, "hand-over: a child may await its own singleton") {
 }
 
 TEST_CASE_FIXTURE(deploy, "hand-over: a passage takes all earlier one-way messages along") {
-  const auto handle = host.api.name("k", "puppet");
+  std::string release;
+  SUBCASE("of each sender") {}
+  SUBCASE("of its own sender, in a program of 0.7") {
+    release = "0.7";
+  }
+  drain();
+  auto& leaver = add_host("leaver", [&](auto& options) { options.written_for = release; });
+  const auto handle = leaver.api.name("k", "puppet");
   const auto token = context_of(handle).token();
   const auto child = child_of(handle);
   std::string seen;
@@ -201,9 +208,9 @@ TEST_CASE_FIXTURE(deploy, "hand-over: a passage takes all earlier one-way messag
   };
   const gate slow;
   wait_behind(slow, handle);
-  drain();
+  const caf::scoped_actor outsider{*leaver.sys};
+  REQUIRE(wait<paxtor::drain_report>(paxtor::admin{leaver.api}.drain(outsider, "leaver")).ok());
   await_closed("k");
-  const caf::scoped_actor outsider{*host.sys};
   outsider->send(handle, message_for(note('w')));
   (void)outsider->request(handle, patience, caf::get_atom_v, message_for(note('x')));
   // More than one part of a backlog.
@@ -214,10 +221,12 @@ TEST_CASE_FIXTURE(deploy, "hand-over: a passage takes all earlier one-way messag
             call("k", "puppet", note('b'), [](self_ptr) {})(self);
             tell(handle, note('c'));
           }).ok());
-  await_jobs(many + 3);
+  await_jobs(many + (release.empty() ? 3 : 2));
   slow.open();
   await_jobs(many + 5);
-  CHECK(seen == "w old, a old, b old, x new, c new, ");
+  CHECK(seen
+        == (release.empty() ? "w old, a old, b old, x new, c new, "
+                            : "a old, b old, w new, x new, c new, "));
 }
 
 TEST_CASE_FIXTURE(deploy, "hand-over: quits_when_ready ignores its own open requests") {

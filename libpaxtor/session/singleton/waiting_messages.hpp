@@ -72,15 +72,19 @@ public:
   ///
   /// Only another actor's request may be overtaken: its reply tells that actor when it has run.
   /// If those passed too, they could keep bringing new work, and the move would never end.
-  [[nodiscard]] std::list<Message> let_pass(const auto& is_admitted, const auto& pass_on) {
+  /// Without `is_one_queue`, only each sender's own order holds.
+  [[nodiscard]] std::list<Message> let_pass(const auto& is_admitted, const auto& pass_on,
+                                            bool is_one_queue = true) {
     std::vector<typename std::list<Message>::iterator> chosen;
     std::set<std::uint64_t> senders;
     for (auto next = waiting_.end(); may_pass() && next != waiting_.begin();) {
       const auto& message = *--next;
-      const bool passes =
-        message.is_request
-          ? senders.contains(message.sender) || senders.contains(0) || is_admitted(message)
-          : !chosen.empty() && loan_rules::request_takes_earlier_messages_along();
+      const bool precedes_chosen =
+        senders.contains(message.sender)
+        || (is_one_queue && (message.is_request ? senders.contains(0) : !chosen.empty()));
+      const bool passes = message.is_request
+                            ? precedes_chosen || is_admitted(message)
+                            : precedes_chosen && loan_rules::request_takes_earlier_messages_along();
       if (passes) {
         chosen.push_back(next);
         senders.insert(message.sender);
