@@ -73,7 +73,8 @@ def bad_deploy(bank, prefix):
 def undo(bank):
     with bank.trading():
         deployed, pairs, damaged = bad_deploy(bank, "undo")
-        follow(bank, "find", deployed=deployed.name, rolled_back=bank.moment().name)
+        bank.moment()
+        follow(bank, "find", deployed=deployed.name)
         listing = bank.folder / "damaged.txt"
         keys = set(map(json.loads, listing.read_text().splitlines()))
         needed = damaged | set(pairs.values())
