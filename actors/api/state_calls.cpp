@@ -41,7 +41,8 @@ result<registry::save> actors::import_command(const stored_state& state) {
   if (!name)
     return problem{"the key: " + name.why()};
   if (state.parts.empty() && !state.alarm && !state.tidy_at)
-    return problem{"the state has no value; a list has none, so take it from an export"};
+    return problem{"the state has no value; keep one of its values or rows, which an export has "
+                   "and a list lacks, or delete the key with paxtor state erase"};
   for (const auto& time : {state.alarm, state.tidy_at, state.wake_at})
     if (time && *time <= wall_time{})
       return problem{"an alarm must be after the start of 1970"};
