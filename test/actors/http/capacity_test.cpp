@@ -93,4 +93,16 @@ TEST_CASE("http, tls: the newest handshake goes first, but later clients delay n
   CHECK(order == "3216547");
 }
 
+TEST_CASE("call shares: calls that have ended give all their room back") {
+  for (const std::size_t bytes : {std::size_t{0}, paxtor::actors::max_json_bytes}) {
+    call_shares shares{max_kept_connections};
+    const call_shares::claim call{1, "busy", bytes};
+    const auto room = fill_key(shares, call);
+    // One stays open, so that the key and its host are not forgotten.
+    for (std::size_t i = 1; i < room; ++i)
+      shares.release(call);
+    CHECK(fill_key(shares, call) == room - 1);
+  }
+}
+
 } // namespace http_capacity_test

@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <deque>
+#include <filesystem>
 #include <future>
 #include <mutex>
 #include <optional>
@@ -10,11 +11,13 @@
 #include <utility>
 #include <vector>
 
+#include <openssl/ssl.h>
 #include <poll.h>
 #include <sys/socket.h>
 
 #include "actors/http/server.hpp"
 #include "net/transport/endpoint.hpp"
+#include "test/actors/authority.hpp"
 #include "test/actors/http/web.hpp"
 
 namespace http_server_test {
@@ -122,8 +125,71 @@ TEST_CASE_FIXTURE(echo_server, "http server: each request is checked, and a refu
     CHECK(refused.status == status);
     CHECK(refused.header("Connection") == "close");
     CHECK(client.hear().empty());
+    CHECK(client.ends_within(patience));
   }
   CHECK(requests == 3);
+}
+
+TEST_CASE_FIXTURE(echo_server, "http server: the time for a request runs from its first byte") {
+  int ends[2];
+  REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends) == 0);
+  const paxtor::net::channel client{ends[0]};
+  REQUIRE(::send(client.fd(), "POST", 4, 0) == 4);
+  const http::responder replies{*server, 0};
+  std::atomic<bool> is_checked = false;
+  replies.loop().post([&] {
+    using clock = http::connection::clock;
+    const http::service shared{.keeps_alive = true};
+    http::connection pooled{shared, paxtor::net::channel{ends[1]}, replies, [] {}};
+    const auto still_idle = clock::now();
+    pooled.on_ready();
+    CHECK_FALSE(pooled.is_late(still_idle + http::head_patience - 1ns));
+    CHECK(pooled.is_late(clock::now() + http::head_patience));
+    is_checked = true;
+  });
+  REQUIRE(eventually([&] { return is_checked.load(); }));
+}
+
+TEST_CASE("http server: a pipelined call does not run once its certificate is distrusted") {
+  namespace net = paxtor::net;
+  const paxtor::test::authority old_ca;
+  const paxtor::test::authority new_ca;
+  const auto files = old_ca.files();
+  std::string why;
+  std::uint16_t port = 0;
+  std::atomic<int> requests = 0;
+  http::server_options options;
+  options.listener = net::open_listener({"127.0.0.1", 0}, port, why);
+  options.access.http_calls = options.keeps_alive = true;
+  options.access.tls_names = false;
+  options.tls = net::certificates::open(files, why);
+  REQUIRE(options.tls.get() != nullptr);
+  const auto old_context = options.tls->context(why);
+  // It blocks the loop, so no sweep can close the connection before the second call is read.
+  options.answer = [&, tls = options.tls](const auto&, const auto& client) {
+    ++requests;
+    client.send({});
+    for (const auto file :
+         {&net::tls_files::certificate, &net::tls_files::key, &net::tls_files::ca})
+      std::filesystem::copy_file(new_ca.files().*file, files.*file,
+                                 std::filesystem::copy_options::overwrite_existing);
+    CHECK(eventually([&] { return tls->context(why) != old_context; }));
+  };
+  const http::server server{std::move(options)};
+
+  net::block_sigpipe();
+  const line socket{port};
+  const auto session = net::make_tls_session(old_context.get(), socket.fd(), false);
+  REQUIRE(SSL_connect(session.get()) == 1);
+  const auto calls = call_of("1") + call_of("2");
+  std::size_t moved = 0;
+  REQUIRE(SSL_write_ex(session.get(), calls.data(), calls.size(), &moved) == 1);
+  std::string answers;
+  for (char bytes[4096]; SSL_read_ex(session.get(), bytes, sizeof(bytes), &moved) == 1;)
+    answers.append(bytes, moved);
+  CHECK(requests == 1);
+  CHECK(answers.starts_with("HTTP/1.1 200 "));
+  CHECK(answers.find("HTTP/1.1 403 ") != std::string::npos);
 }
 
 TEST_CASE_FIXTURE(echo_server, "http server: a full one says 503, and still answers probes") {
@@ -146,8 +212,11 @@ TEST_CASE_FIXTURE(echo_server, "http server: a full one says 503, and still answ
     CHECK(refused.json()["outcome"] == "not_done");
     CHECK(refused.body.find("ulimit") != std::string::npos);
   }
-  CHECK(get(port, "/readyz").status == 200);
-  CHECK(ask(pool.front(), "2").body == "2\n");
+  for (const auto* path : {"/livez", "/readyz", "/metrics"})
+    CHECK(get(port, path).status == 200);
+  const auto pooled = ask(pool.front(), "2");
+  CHECK(pooled.body == "2\n");
+  CHECK(pooled.header("Connection") == "keep-alive");
   // Clients that have hung up free their places.
   waiting.clear();
   release();

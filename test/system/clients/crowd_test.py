@@ -21,8 +21,8 @@ sys.path.append(str(Path(__file__).resolve().parents[2] / "compat"))
 from processes import PATIENCE, free_port, request, start, wait_until
 
 
-def send_call(connection: socket.socket, key: str) -> None:
-    connection.sendall(f"POST /api/v1/call/order/{key}/status?timeout=60s HTTP/1.1\r\nHost: localhost\r\n"
+def send_call(connection: socket.socket, key: str, timeout: str = "60s") -> None:
+    connection.sendall(f"POST /api/v1/call/order/{key}/status?timeout={timeout} HTTP/1.1\r\nHost: localhost\r\n"
                        "Content-Type: application/json\r\n\r\n".encode())
 
 
@@ -33,8 +33,8 @@ def read_status(connection: socket.socket) -> int:
         return answer.status
 
 
-def call(connection: socket.socket, key: str) -> int:
-    send_call(connection, key)
+def call(connection: socket.socket, key: str, timeout: str = "60s") -> int:
+    send_call(connection, key, timeout)
     return read_status(connection)
 
 
@@ -70,11 +70,14 @@ class CrowdTest(unittest.TestCase):
     def figure(self, name: str) -> int:
         return int(re.search(rf"{name}:\s*(\d+)", Path(f"/proc/{self.node.pid}/status").read_text())[1])
 
+    def freeze(self, host: str) -> None:
+        self.hosts[host].send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, self.hosts[host].pid, os.WSTOPPED)
+
     def call_frozen_host(self, connections: list[socket.socket]) -> None:
         # The node knows the host of each key that was called lately.
         self.assertEqual({call(connections[0], key) for key in self.keys["x"] + self.keys["y"]}, {200})
-        self.hosts["x"].send_signal(signal.SIGSTOP)
-        os.waitid(os.P_PID, self.hosts["x"].pid, os.WSTOPPED)
+        self.freeze("x")
         for number, connection in enumerate(connections):
             send_call(connection, self.keys["x"][number % len(self.keys["x"])])
 
@@ -111,6 +114,15 @@ class CrowdTest(unittest.TestCase):
             answered.register(connection, select.POLLIN)
         wait_until("the surplus is refused", lambda: len(answered.poll(0)) >= 300 - 216)
         self.check_others_are_served()
+        # The other host has a share of its own, and calls that have timed out keep none of it.
+        self.freeze("y")
+        others = [self.connect() for _ in range(15)]
+        for connection in others:
+            send_call(connection, self.keys["y"][0])
+        impatient = self.connect()
+        self.assertEqual({call(impatient, self.keys["y"][0], "1ms") for _ in range(50)}, {504})
+        self.hosts["y"].send_signal(signal.SIGCONT)
+        self.assertEqual({read_status(connection) for connection in others}, {200})
         self.hosts["x"].send_signal(signal.SIGCONT)
         statuses = [read_status(connection) for connection in connections]
         self.assertEqual(set(statuses), {200, 503})
