@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <stdexcept>
 #include <string>
 #include <vector>
 
@@ -41,6 +42,16 @@ caf::expected<int> nap_job(const paxtor::once&, int naps) {
   return naps;
 }
 
+/// Its retries succeed at once, so only the failed try can leave a record.
+std::atomic<bool> job_has_failed = false;
+
+caf::expected<int> fail_slowly_once(const paxtor::once&, int result) {
+  if (job_has_failed.exchange(true))
+    return result;
+  nap(nullptr);
+  throw std::runtime_error{"as ordered"};
+}
+
 [[maybe_unused]] const bool types_known = [] {
   more_types().push_back([](caf::actor_system_config& cfg) {
     paxtor::add_durable_type(cfg, "timed", [](durable_int* self) {
@@ -50,12 +61,14 @@ caf::expected<int> nap_job(const paxtor::once&, int naps) {
       return puppet(self);
     });
     const auto with_jobs = [](durable_int* self) {
-      self->on_answer(
-        "nap", [] {}, [](const caf::error&) {});
+      for (const auto* job : {"nap", "fail"})
+        self->on_answer(
+          job, [] {}, [](const caf::error&) {});
       return puppet(self);
     };
-    paxtor::add_durable_type(cfg, "timed-jobs", with_jobs,
-                             {.jobs = {{"nap", nap_job}}, .job_threads = 1});
+    paxtor::add_durable_type(
+      cfg, "timed-jobs", with_jobs,
+      {.jobs = {{"nap", nap_job}, {"fail", fail_slowly_once}}, .job_threads = 1});
   });
   return true;
 }();
@@ -278,6 +291,14 @@ TEST_CASE_FIXTURE(timed_stage, "slow request: a job has a record, with its wait 
   job_may_go_on = true;
   CHECK(record_of("runs", &slow_request::handler_ms).message == "the job 'nap'");
   CHECK(record_of("waits", &slow_request::mailbox_ms).message == "the job 'nap'");
+}
+
+TEST_CASE_FIXTURE(timed_stage, "slow request: a job that throws has a record too") {
+  job_has_failed = false;
+  REQUIRE(ask(host.api.name("fails", "timed-jobs"), [](self_ptr actor) {
+            dynamic_cast<durable_int&>(*actor).run_job("fail", 0);
+          }).ok());
+  CHECK(record_of("fails", &slow_request::handler_ms).message == "the job 'fail'");
 }
 
 TEST_CASE("slow log: slow jobs do not push out a slow handler") {
