@@ -115,8 +115,8 @@ class CrowdTest(unittest.TestCase):
         wait_until("the surplus is refused", lambda: len(answered.poll(0)) >= 300 - 216)
         self.check_others_are_served()
         # The other host has a share of its own, and calls that have timed out keep none of it.
-        self.freeze("y")
         others = [self.connect() for _ in range(15)]
+        self.freeze("y")
         for connection in others:
             send_call(connection, self.keys["y"][0])
         impatient = self.connect()
