@@ -188,7 +188,7 @@ export const meter = share =>
   el(
     'svg',
     {class: 'meter wide', width: 72, height: 8, 'aria-hidden': true},
-    el('rect', {width: Math.max(1, Math.round(72 * share)), height: 8, rx: 2}),
+    el('rect', {width: `${Math.max(1, Math.round(100 * share))}%`, height: 8, rx: 2}),
   );
 
 /// A line of a description list.

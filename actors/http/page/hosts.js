@@ -1,6 +1,7 @@
 // Each host's singletons, requests and memory, side by side.
 
 import {el, fill, find, meter, occupy, table} from './dom.js';
+import {keepersOfLog} from './nodes.js';
 import {byteSize, count, measure, plural, visible} from './words.js';
 
 const mostShown = 16;
@@ -16,6 +17,12 @@ export function hostLoads({hosts, types, memory}) {
   }
   for (const one of memory) loads.get(one.node).memory = one;
   return [...loads.values()].sort((a, b) => a.node.localeCompare(b.node, 'en', {numeric: true}));
+}
+
+/// A voter gets no singletons while other nodes host them, so it is no idle host then.
+export function withoutEmptyVoters(loads, voters) {
+  const votes = load => voters.includes(load.node);
+  return loads.every(votes) ? loads : loads.filter(load => !votes(load) || load.running > 0 || load.memory?.short);
 }
 
 /// At most `most` of them, in their order: those short of memory, the busiest and the idlest.
@@ -50,7 +57,7 @@ function row(load, all) {
 }
 
 export function showHosts(activity) {
-  const all = hostLoads(activity);
+  const all = withoutEmptyVoters(hostLoads(activity), keepersOfLog());
   occupy('hosts', activity.types.length > 0);
   fill(
     find('#hosts-body'),

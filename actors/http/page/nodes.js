@@ -34,6 +34,9 @@ export function onCounts(listener) {
 let latest = null; // the answer of /api/v1/members
 let activity = null; // see showActivity
 
+/// The names of the voters and standbys.
+export const keepersOfLog = () => (latest ? [...latest.voters, ...latest.standbys] : []).map(one => one.node);
+
 /// The singletons that run on a node. `running`: by node, what the hosts have told the table of types.
 /// That table is refreshed at other moments than the leader's count, so the page prefers its numbers.
 export const singletonsOn = (member, running) =>

@@ -571,7 +571,7 @@ test('alarms and sizes are told in words', () => {
 });
 
 test('the table of hosts adds up the types, and has idle hosts too', async () => {
-  const {extremes, hostLoads} = await load('hosts.js');
+  const {extremes, hostLoads, withoutEmptyVoters} = await load('hosts.js');
   const share = (node, running, requests) => ({node, running, requests_per_second: requests});
   const memory = {node: 'h1', used_bytes: 9, short: false};
   const loads = hostLoads({
@@ -584,6 +584,9 @@ test('the table of hosts adds up the types, and has idle hosts too', async () =>
     {node: 'h2', running: 8, requests: 10, memory: null},
     {node: 'h10', running: 0, requests: 0, memory: null},
   ]);
+  assert.deepEqual(withoutEmptyVoters(loads, ['h1']), loads);
+  assert.deepEqual(withoutEmptyVoters(loads, ['h1', 'h10']), [loads[0], loads[1]]);
+  assert.deepEqual(withoutEmptyVoters(loads, ['h1', 'h2', 'h10']), loads);
   assert.deepEqual(extremes(loads, 4), loads);
   assert.deepEqual(extremes(loads, 2), [loads[1], loads[2]]);
   memory.short = true;
