@@ -647,9 +647,11 @@ struct balance_step {
 
   index planned_at;
   std::vector<move> moves;
+  /// How many hosts the plan has left out, because they keep crashing.
+  std::uint64_t left_out = 0;
 
   [[nodiscard]] static std::uint64_t level() { return balance_level; }
-  void fields(auto& archive) { archive(planned_at, moves); }
+  void fields(auto& archive) { archive(planned_at, moves, left_out); }
 };
 
 /// Append only: the position is the number in the log. A new command needs a new feature level.

@@ -15,9 +15,14 @@ verdict balance_checker::applied(const registry::command& command, const registr
     ++activity_;
     moved_.clear();
   }
-  if (!std::holds_alternative<registry::balance_step>(command))
+  const auto* step = std::get_if<registry::balance_step>(&command);
+  if (step == nullptr)
     return {};
   ++activity_;
+  if (moved_.empty() || step->left_out < left_out_) {
+    moved_.clear();
+    left_out_ = step->left_out;
+  }
   for (const auto& to : out.effects) {
     for (const auto& effect : to.effects) {
       const auto& name = std::get<registry::hand_over>(effect).name;

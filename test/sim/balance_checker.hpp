@@ -9,7 +9,8 @@
 
 namespace paxtor::sim {
 
-/// R22: while no node comes, goes or is drained, the leaders move each key once at most.
+/// R22: while no node comes, goes or is drained, the leaders move each key once at most. A host
+/// that was left out for its crashes comes when a step first includes it.
 class balance_checker {
 public:
   [[nodiscard]] verdict applied(const registry::command& command, const registry::outcome& out);
@@ -20,6 +21,8 @@ public:
 
 private:
   std::set<term> moved_;
+  /// The fewest of the steps that have filled `moved_`.
+  std::uint64_t left_out_ = 0;
   std::uint64_t moves_ = 0;
   std::uint64_t activity_ = 0;
 };

@@ -422,8 +422,16 @@ TEST_CASE_FIXTURE(fleet, "R22: a host that keeps crashing gets nothing, and hold
   lead(70 * calm);
   CHECK(spread()["bad"] == 0);
   CHECK(warns("keeps crashing"));
+  REQUIRE(reg.restore(reg.image()));
   lead(12 * calm);
-  CHECK(spread()["bad"] > 0);
+  CHECK(spread() == loads{{"h1", 10}, {"h2", 10}, {"bad", 10}});
+  // The next leader lets it wait again, but then moves none of its keys a second time.
+  for (int i = 0; i < 30; ++i)
+    if (const auto name = "k" + std::to_string(i); host(name) != "bad")
+      quit(name);
+  leader = balancer{calm};
+  lead(85 * calm);
+  CHECK(spread() == loads{{"bad", 10}});
 }
 
 TEST_CASE_FIXTURE(fleet, "R22: restarts on purpose, and one crash, are not held against a host") {

@@ -4,6 +4,13 @@
 
 namespace paxtor::registry {
 
+void balance_round::on_step(std::uint64_t hosts_left_out) {
+  if (began_at.valid() && hosts_left_out >= left_out)
+    return;
+  began_at = {};
+  left_out = hosts_left_out;
+}
+
 bool balance_view::may_move(const singleton& record) const {
   if (!records.can_be_told(record) || record.pinned_to == record.host())
     return false;

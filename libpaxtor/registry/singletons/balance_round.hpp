@@ -19,6 +19,12 @@ struct balance_round {
   index began_at;
   /// This move has failed, so the leader begins no more.
   std::optional<failed_move> halted_by;
+  /// The fewest hosts that a step of this round has left out.
+  std::uint64_t left_out = 0;
+
+  /// A host that is no longer left out begins a round, like one that joins. A new leader makes that
+  /// host wait again, which begins none.
+  void on_step(std::uint64_t hosts_left_out);
 };
 
 /// The parts of a registry that the automatic rebalance reads.

@@ -272,6 +272,7 @@ void mover::take_step(index at, const balance_step& step, const locks& held, eff
   if (step.planned_at < round_.changed_at || round_.halted_by)
     return;
   round_.changed_at = at;
+  round_.on_step(step.left_out);
   const balance_view view{sessions_, names_, held, round_, at};
   for (const auto& move : step.moves) {
     const auto entry = names_.find(move.name);
@@ -298,6 +299,7 @@ void mover::on_host_changed(index at, const session& node) {
     return;
   round_.changed_at = at;
   round_.began_at = {};
+  round_.left_out = 0;
   // Otherwise each crash would repeat the failed move.
   if (round_.halted_by && crashes_in_a_row(sessions_, node) < repeated_crashes)
     round_.halted_by.reset();
@@ -345,6 +347,7 @@ void mover::save_totals(image_writer& out) const {
     return;
   out.id(round_.changed_at);
   out.id(round_.began_at);
+  out.number(round_.left_out);
   out.number(round_.halted_by ? 1 : 0);
   if (round_.halted_by)
     save_failure(out, *round_.halted_by);
@@ -357,6 +360,7 @@ void mover::load_totals(image_reader& in) {
     return;
   round_.changed_at = in.id<index>();
   round_.began_at = in.id<index>();
+  round_.left_out = in.number();
   if (in.number_upto(1) == 1)
     round_.halted_by = load_failure(in);
 }

@@ -92,13 +92,16 @@ std::optional<registry::balance_step> balancer::tick(time_point now,
     progress_ = {};
     return std::nullopt;
   }
-  auto moves = plan(now, view);
+  const auto left_out = hosts_.crashing().size();
+  auto round = view.round;
+  round.on_step(left_out);
+  auto moves = plan(now, {view.hosts, view.records, view.held, round, view.last});
   if (moves.empty())
     return std::nullopt;
   planned_at_ = view.last;
   in_flight_until_ = now + step_is_lost_after;
   uneven_since_.reset(); // Nobody needs to act while it makes progress.
-  return registry::balance_step{view.last, std::move(moves)};
+  return registry::balance_step{view.last, std::move(moves), left_out};
 }
 
 std::vector<registry::balance_step::move> balancer::plan(time_point now,
