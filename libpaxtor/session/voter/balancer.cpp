@@ -169,7 +169,7 @@ std::string balancer::advice(const registry::balance_view& view, session_id empt
   if (const auto& failure = view.round.halted_by)
     return "the automatic rebalance has stopped, because the move of " + failure->name
            + " failed on node " + failure->node + " (" + failure->error
-           + "): mend that, and run paxtor rebalance";
+           + "): when the cause is gone, run paxtor rebalance";
   if (hosts_.crashing().contains(emptier))
     return "that node keeps crashing: mend it, and run paxtor rebalance";
   if (!hosts_.unrest().empty())
@@ -177,8 +177,9 @@ std::string balancer::advice(const registry::balance_view& view, session_id empt
            + ": wait too, or run paxtor rebalance";
   if (registry::moves_under_way(view.hosts) >= max_moving)
     return "the automatic rebalance waits for slow moves: paxtor names lists them";
-  return "the automatic rebalance leaves some alone, such as plain types without the option "
-         "rebalance: paxtor rebalance moves those too";
+  return "the automatic rebalance leaves some alone, such as plain types, lock holders, and keys "
+         "that have moved already: paxtor rebalance moves those too, which releases their locks "
+         "and resets plain singletons";
 }
 
 } // namespace paxtor::session
