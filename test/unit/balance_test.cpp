@@ -270,6 +270,23 @@ TEST_CASE_FIXTURE(fleet, "R22: slow moves hold up the next ones, also under a ne
   CHECK(moved.size() == 50);
 }
 
+TEST_CASE_FIXTURE(fleet, "R22: the leader rests until a long fail-over is complete") {
+  add("h1");
+  add("h2");
+  start("k", 20);
+  apply(reap{.most = 1});
+  hosts.erase("h2");
+  apply(certify_end{nodes.at("h2"), {}, end_reason::process_died, secret(), killed});
+  add("h3");
+  lead(2 * calm);
+  REQUIRE(reg.has_to_reap());
+  CHECK(steps == 0);
+  reap_all();
+  settle();
+  lead(2 * calm);
+  CHECK(spread() == loads{{"h1", 10}, {"h3", 10}});
+}
+
 TEST_CASE_FIXTURE(fleet, "R22: a step does nothing if its plan is out of date") {
   scale_out(2);
   const auto step = next_plan();
@@ -311,6 +328,17 @@ TEST_CASE_FIXTURE(fleet, "R22: plain singletons stay, and do not push all others
   CHECK(warns("plain types"));
 }
 
+TEST_CASE_FIXTURE(fleet, "R22: a plain singleton moves only to a host that allows that too") {
+  host_setup allowing;
+  allowing.types.push_back(std::string{"task"}.append(rebalance_tag_suffix));
+  add("h1", allowing);
+  start("k", 12, task());
+  add("h2");
+  add("h3", allowing);
+  lead(2 * calm);
+  CHECK(spread() == loads{{"h1", 6}, {"h3", 6}});
+}
+
 TEST_CASE_FIXTURE(fleet, "R22: an instance that holds a lock stays until it has none") {
   scale_out(4);
   for (const char* name : {"k0", "k1", "k2", "k3"})
@@ -334,6 +362,20 @@ TEST_CASE_FIXTURE(fleet, "R22: singletons that an operator has placed stay, and 
   CHECK(spread() == loads{{"h1", 3}, {"h2", 24}, {"h3", 3}});
   CHECK(host("k24") == "h1");
   CHECK(rebalance_all() == 14);
+}
+
+TEST_CASE_FIXTURE(fleet, "R22: an operator's placement ends when the singleton leaves that host") {
+  scale_out(2);
+  for (const char* name : {"k0", "k1"})
+    REQUIRE(order(control_action::move, name, "h1").code == status::ok);
+  for (const char* node : {"h1", "h2"}) {
+    drain(node);
+    settle();
+    ask(registry::drain{from(caller), node, false, false});
+  }
+  REQUIRE(spread() == loads{{"h1", 2}});
+  lead(2 * calm);
+  CHECK(spread()["h2"] == 1);
 }
 
 TEST_CASE_FIXTURE(fleet, "R22: no key moves twice among the same hosts") {
@@ -386,6 +428,19 @@ TEST_CASE_FIXTURE(fleet, "R22: a failed start stops the leader, and the next one
   lead(2 * calm);
   CHECK(spread()["h2"] == 20);
   CHECK(leader.warning().empty());
+}
+
+TEST_CASE_FIXTURE(fleet, "R22: a host that keeps crashing does not repeat a failed move") {
+  scale_out(8);
+  add("bad");
+  broken = {"h2"};
+  for (int crash = 1; crash <= 4; ++crash) {
+    die("bad", aborted);
+    add("bad");
+    if (crash >= 2)
+      lead(2 * calm);
+  }
+  CHECK(steps == 1);
 }
 
 TEST_CASE_FIXTURE(fleet, "R22: a poller that loses work in its move stops the leader") {
@@ -501,6 +556,19 @@ TEST_CASE_FIXTURE(fleet, "R22: without the option, a lasting imbalance only caus
   rebalance_all();
   lead(5s);
   CHECK(leader.warning().empty());
+}
+
+TEST_CASE_FIXTURE(fleet, "R22: each new imbalance must last before it causes a warning") {
+  leader = balancer{0s};
+  scale_out(30);
+  lead(5s);
+  rebalance_all();
+  lead(balancer::lasting_after);
+  add("h3");
+  lead(balancer::lasting_after - 1s);
+  CHECK(leader.warning().empty());
+  lead(6s);
+  CHECK(warns("node h3 has 0"));
 }
 
 TEST_CASE_FIXTURE(fleet, "R22: the chance of the hash causes no warning") {

@@ -513,4 +513,33 @@ TEST_CASE("answers about singletons with long names are told in messages of boun
     CHECK(encode(message).size() <= registrar::max_answer_bytes);
 }
 
+TEST_CASE("R22: a voter reports an imbalance only while it leads") {
+  bench x;
+  x.self.lead(true);
+  const auto add_host = [&](node_id who, const char* name) {
+    x.self.apply({x.command(registry::open_session{who, 1, name, {}, {"t"}, {}, 0, {}})});
+    return session_id{x.at};
+  };
+  const auto host = add_host(node, "full");
+  x.self.apply({x.command(registry::set_level{registry::balance_level, x.self.machine().epoch()})});
+  registry::resolve resolve;
+  resolve.spec.type = "t";
+  for (std::uint64_t i = 1; i < 40; i += 2) {
+    resolve.from = {host, seq{i}, seq{i}};
+    resolve.name = term::from_canonical(std::to_string(i));
+    x.self.apply({x.command(resolve)});
+    x.self.apply({x.command(registry::started{
+      {host, seq{i + 1}, seq{i}}, resolve.name, token{x.at}, local_actor_id{i}})});
+  }
+  add_host(node_id{11}, "empty");
+  x.self.balance(time_point{});
+  x.self.balance(time_point{} + balancer::lasting_after);
+  x.self.read({node, 1, registry::query_counts{}, slot{}, {}});
+  registry::report report;
+  REQUIRE(registry::decode(all<read_answer>(x.self.take_output()).at(0).what, report));
+  CHECK(std::get<cluster_counts>(report).imbalance.find("node full has 20") != std::string::npos);
+  x.self.lead(false);
+  CHECK(x.self.imbalance().empty());
+}
+
 } // namespace paxtor::session::registrar_test
