@@ -28,6 +28,26 @@ SEARCHES = {
     "How do I restore a backup?": "operate/backup",
     "paxtor::options_of": "reference/api",
     "--once": "guide/shell",
+    "lock lease ttl": "guide/locks",
+    "singleton proxy": "guide/singletons",
+    "persistent actor": "guide/state",
+    "replace failed node": "operate/maintenance",
+    "max state size": "guide/state",
+    "split brain": "guarantees",
+    "bootstrap cluster": "operate/deploy",
+    "seed nodes": "guide/integration",
+    "event sourcing": "guide/state",
+    "compare and swap": "guide/key-value",
+    "add member": "operate/maintenance",
+    "acquire lock timeout": "guide/locks",
+    "unit test actor": "guide/testing",
+    "enable ssl": "operate/security",
+    "rotating certs": "operate/security",
+    "multi datacenter": "operate/deploy",
+    "handover": "guide/moves",
+    "passivati": "guide/singletons",
+    "outcome_unknown": "reference/errors",
+    "simulator": "internals/simulator",
 }
 
 
@@ -99,6 +119,11 @@ class SiteTest(unittest.TestCase):
         self.browser.save("search", whole=False)
         self.follow(".md-search-result__link", "Retention")
         self.browser.wait_text(":target", "Retention")
+
+    def test_search_shows_angle_brackets_as_text(self):
+        self.open("index.html")
+        self.search("TestKit")
+        self.browser.wait_text(".md-search-result__item", "<paxtor/testing.hpp>")
 
     def test_every_diagram_is_drawn(self):
         pages = [page for page in sorted(ROOT.glob("docs/**/*.md")) if "```mermaid" in page.read_text()]

@@ -5,9 +5,7 @@ site_dir: ../../../build/site/html
 use_directory_urls: false
 hooks: [pages.py, check_links.py]
 extra_css: [assets/site.css]
-plugins:
-  - search:
-      separator: '[\s\-/:.,()=]+'
+plugins: [search]
 theme:
   name: material
   custom_dir: theme

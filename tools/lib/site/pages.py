@@ -11,6 +11,7 @@ import logging
 import os
 import re
 import shutil
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote, unquote, urlsplit
@@ -18,6 +19,7 @@ from urllib.parse import quote, unquote, urlsplit
 from markdown.extensions.toc import nest_toc_tokens  # type: ignore
 from markdown_it import MarkdownIt
 from mdit_py_plugins.anchors.index import anchors_plugin
+from mkdocs.contrib import search
 from mkdocs.structure.nav import Link
 from mkdocs.structure.toc import get_toc
 from pygments import formatters, highlight, lexers, util
@@ -27,6 +29,9 @@ CONTENTS = ROOT / "docs/README.md"
 HEADERS = ROOT / "libpaxtor/include/paxtor"  # A link to this folder leads to the C++ reference.
 REFERENCE = "cpp/index.html"
 IMAGES = {".png", ".jpg", ".svg"}
+# The search puts pages for contributors, and those about earlier releases, behind the others.
+RANKED_LOW = ("docs/internals/", "CONTRIBUTING", "CHANGELOG", "docs/operate/upgrade-notes",
+              "docs/reference/compatibility")
 
 log = logging.getLogger("mkdocs.paxtor")
 parsed: dict[str, list[Any]] = {}  # The tokens of each page, by its path in the site.
@@ -150,13 +155,36 @@ def on_page_content(_html: str, page: Any, **_: Any) -> str:
     return str(parser.renderer.render(tokens, parser.options, {}))
 
 
+def search_sections(page: str) -> list[dict[str, Any]]:
+    """Splits a page into sections of plain text. The first has no anchor, and stands for the page."""
+    sections: list[dict[str, Any]] = []
+    titles = iter(headings(parsed[page]))
+    for before, token in pairwise(parsed[page]):
+        if before.type == "heading_open":
+            heading = next(titles)
+            sections.append({"location": f"{page}#{heading['id']}" if sections else page, "text": "",
+                             "title": html.unescape(heading["name"]),
+                             "boost": 0.4 if page.startswith(RANKED_LOW) else 1})
+        elif sections and token.type == "inline":
+            sections[-1]["text"] += "".join(" " if part.type == "softbreak" else part.content
+                                            for part in token.children) + " "
+        elif sections and token.type in ("fence", "tr_close") and token.info != "mermaid":
+            sections[-1]["text"] += token.content + "\n"
+    if sections and page.startswith("docs/internals/"):  # Some of these have the title of a guide.
+        sections[0]["title"] += " (internals, for contributors)"
+    return sections
+
+
 def on_post_build(config: Any) -> None:
-    """Keeps sources from crowding the manual out of the search. Material 8 has no setting for that."""
-    path = Path(config["site_dir"], "search/search_index.json")
+    """Replaces the search's index and worker, so that all versions of the theme give the same hits."""
+    site = Path(config["site_dir"])
+    path = site / "search/search_index.json"
     index = json.loads(path.read_bytes())
-    index["docs"] = [entry for entry in index["docs"] if urlsplit(entry["location"]).path in searchable]
-    for entry in index["docs"]:
-        # Some of these have the title of a guide. The longer title also ranks lower.
-        if entry["location"].startswith("docs/internals/"):
-            entry["title"] += " (internals, for contributors)"
+    index["docs"] = [section for page in sorted(searchable) for section in search_sections(page)]
     path.write_text(json.dumps(index), encoding="utf-8")
+    shutil.copyfile(Path(search.__file__).with_name("templates") / "search/lunr.js", site / "assets/lunr.js")
+    workers = list(site.glob("assets/javascripts/workers/search*.js"))
+    if not workers:
+        log.warning("error: this version of the theme has no search worker to replace: use Material 8 or 9")
+    for worker in workers:
+        worker.write_text("importScripts('../../lunr.js', '../../search.js');\n", encoding="utf-8")
