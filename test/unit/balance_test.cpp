@@ -489,6 +489,23 @@ TEST_CASE_FIXTURE(fleet, "R22: a host that keeps crashing gets nothing, and hold
   CHECK(spread() == loads{{"bad", 10}});
 }
 
+TEST_CASE_FIXTURE(fleet, "R22: a new leader does not give a mended host's share to the others") {
+  add("h1");
+  start("k", 30);
+  add("bad");
+  for (int crashes = 0; crashes < 2; ++crashes) {
+    die("bad", aborted);
+    add("bad");
+  }
+  lead(10 * calm + 1s);
+  add("h2");
+  apply(next_plan());
+  settle();
+  leader = balancer{calm};
+  lead(15 * calm);
+  CHECK(spread() == loads{{"h1", 10}, {"h2", 10}, {"bad", 10}});
+}
+
 TEST_CASE_FIXTURE(fleet, "R22: restarts on purpose, and one crash, are not held against a host") {
   scale_out(8);
   for (const char* how : {killed, "killed by signal 15 (SIGTERM)", aborted}) {

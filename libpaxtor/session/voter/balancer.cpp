@@ -95,6 +95,10 @@ std::optional<registry::balance_step> balancer::tick(time_point now,
   const auto left_out = hosts_.crashing().size();
   auto round = view.round;
   round.on_step(left_out);
+  // An earlier leader has included a host that this one does not trust yet. Moves without that host
+  // would give its share to the others, and those keys could not move again in this round.
+  if (left_out > round.left_out)
+    return std::nullopt;
   auto moves = plan(now, {view.hosts, view.records, view.held, round, view.last});
   if (moves.empty())
     return std::nullopt;
