@@ -166,7 +166,8 @@ int run_certs_revoke(const certs_args& args) {
   print_holders(authority, args, names);
   return finish_certs(args, "Certificates added to the list: " + std::to_string(count) + ". Copy "
                               + (std::filesystem::path{args.dir} / "crl.pem").string()
-                              + " to every voter and host: it has no effect before that.");
+                              + " to every voter and host, and to every node that serves HTTP: it "
+                                "has no effect before that.");
 }
 
 int run_certs_list(const certs_args& args) {
@@ -395,8 +396,8 @@ void add_certs_revoke(CLI::App& group, command_line& line) {
   sub->add_option("NAME", args->names, "revoke all certificates of this name")->required();
   sub->add_flag("--old-keys", args->old_keys, "only those from before 'renew --new-key'");
   sub->footer(
-    R"(Copy crl.pem to every voter and host afterwards. Within seconds, they end the links of
-revoked certificates.
+    R"(Copy crl.pem to every voter and host afterwards, and to every node that serves HTTP.
+Within seconds, they close the connections of revoked certificates.
 
 Example:
   paxtor certs revoke alice)");
