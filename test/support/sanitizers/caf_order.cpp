@@ -13,7 +13,7 @@
 /// - what was done with a message or an actor happens before its last reference deletes it: the
 ///   three functions that count down are short, so they stand here as a whole, with atomics that
 ///   are seen;
-/// - what an ended actor never handled was enqueued before it is refused and deleted.
+/// - what an actor never handled was enqueued before it is refused and deleted.
 ///
 /// Written for CAF 0.17.6 (mangled names, the three functions). With another version the names are
 /// not used, and the reports come back.
@@ -77,6 +77,7 @@ PAXTOR_UNSEEN void enqueue(void* self, void* element, void* unit) {
   static auto* const go_on = next(&enqueue, PAXTOR_ENQUEUE);
   acquire_unread();
   __tsan_release(self);
+  __tsan_release(*static_cast<void**>(element)); // For request_deletion.
   go_on(self, element, unit);
 }
 
@@ -154,6 +155,7 @@ void request_deletion(void* self, bool counted) __asm__(PAXTOR_DELETION);
 PAXTOR_UNSEEN void request_deletion(void* self, bool counted) {
   static auto* const go_on = next(&request_deletion, PAXTOR_DELETION);
   acquire_unread();
+  __tsan_acquire(self); // A mailbox drops the messages of a closed stream, while its actor lives.
   go_on(self, counted);
 }
 

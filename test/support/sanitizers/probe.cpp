@@ -103,6 +103,30 @@ void asked_too_late() {
   }
 }
 
+/// Closes a stream that a busy actor does not have: its mailbox deletes that message unhandled.
+void closed_too_late() {
+  // These order nothing, as in handover().
+  std::atomic<bool> is_busy{false};
+  std::atomic<bool> is_sent{false};
+  caf::actor_system_config cfg;
+  caf::actor_system sys{cfg};
+  const auto to = sys.spawn<caf::detached>([&](caf::event_based_actor*) -> caf::behavior {
+    return {[&](go_atom) {
+      is_busy.store(true, std::memory_order_relaxed);
+      while (!is_sent.load(std::memory_order_relaxed))
+        std::this_thread::yield();
+    }};
+  });
+  caf::anon_send(to, go_atom::value);
+  while (!is_busy.load(std::memory_order_relaxed))
+    std::this_thread::yield();
+  caf::anon_send(to, caf::make<caf::downstream_msg::close>({1, 1}, nullptr));
+  is_sent.store(true, std::memory_order_relaxed);
+  // The next message would order the two threads.
+  while (!caf::actor_cast<caf::scheduled_actor*>(to)->mailbox().blocked())
+    std::this_thread::yield();
+}
+
 #ifdef __SANITIZE_THREAD__
 /// Sends to an actor of the scheduler that has just gone idle, so that another thread runs it while
 /// the last one is still on its way out.
@@ -171,6 +195,7 @@ int main(int argc, char** argv) {
     clean();
     left_behind();
     asked_too_late();
+    closed_too_late();
 #ifdef __SANITIZE_THREAD__
   } else if (what == "handover") {
     handover();
