@@ -81,6 +81,10 @@ def paxtor(*words):
     return subprocess.run([PAXTOR, *words], check=True, stdout=subprocess.PIPE, timeout=PATIENCE).stdout
 
 
+def instance_of(key):
+    return json.loads(paxtor("why", key, "--json"))["singleton"]
+
+
 def main(cleanup):
     os.environ.update(PAXTOR_VOTERS=f"a=127.0.0.1:{free_port()}", PAXTOR_TTL="10s", PAXTOR_JOIN_TIMEOUT="60s")
 
@@ -128,14 +132,25 @@ def main(cleanup):
     second.kill()
     bid("a kill", clients)
 
-    sleepy = Client(start_gateway("--idle=500ms"), "clock")
-    sleepy.expect("0")
-    tokens, deadline = set(), time.monotonic() + PATIENCE
-    while len(tokens) < 2:
-        assert time.monotonic() < deadline, "the lot was not passivated and started again"
-        if singleton := json.loads(paxtor("why", "lot/clock", "--json"))["singleton"]:
-            tokens.add(singleton["token"])
-    bid("passivation", [sleepy])
+    # The clock is silent for longer than the lamp, but it keeps its subscriber.
+    sleepy = start_gateway("--idle=500ms")
+    clock = Client(sleepy, "clock")
+    clock.expect("0")
+    token = instance_of("lot/clock")["token"]
+    lamp = Client(sleepy, "lamp")
+    lamp.expect("0")
+    lamp.send("7")
+    lamp.expect("7")
+    lamp.socket.shutdown(socket.SHUT_RDWR)
+    deadline = time.monotonic() + PATIENCE
+    while instance_of("lot/lamp"):
+        assert time.monotonic() < deadline, "the lot without a client was not passivated"
+    assert instance_of("lot/clock")["token"] == token, "the lot with a client was passivated"
+    bid("a silence", [clock])
+    lamp = Client(sleepy, "lamp")
+    lamp.expect("7")
+    lamp.send("8")
+    lamp.expect("8")
 
 
 with ExitStack() as stack:
