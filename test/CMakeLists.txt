@@ -188,6 +188,9 @@ if(PAXTOR_BUILD_TOOLS AND NOT PAXTOR_SANITIZE AND NOT CMAKE_BUILD_TYPE STREQUAL 
   set(name "package: the scripts find, install or name their dependencies")
   add_test(NAME "${name}" COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/packaging/setup_test.sh" "${PROJECT_SOURCE_DIR}")
   set_tests_properties("${name}" PROPERTIES LABELS package TIMEOUT 300)
+  set(name "package: the scripts still build after an upgrade of the system's headers")
+  add_test(NAME "${name}" COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/packaging/stale_header_test.sh" "${PROJECT_SOURCE_DIR}")
+  set_tests_properties("${name}" PROPERTIES LABELS package TIMEOUT 120)
   set(name "package: tools/check counts skipped tests apart")
   add_test(NAME "${name}" COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/packaging/results_test.sh" "${PROJECT_SOURCE_DIR}"
                                   "${paxtor_skip_pattern}")

@@ -85,11 +85,24 @@ configure() {
 # quick_has_clang: whether cmake/quick.cmake has found it, or the user has named it.
 quick_has_clang() { grep -qs '^CMAKE_CXX_COMPILER:.*clang' "$root/build/quick/CMakeCache.txt"; }
 
+# remove_stale_headers FOLDER: Clang refuses a precompiled header if a file in it has changed. Ninja does not notice a
+# change by a package upgrade, because the new file's time of modification is in the past.
+remove_stale_headers() {
+  local header changed
+  for header in "$1"/CMakeFiles/*/*.pch; do
+    [ -f "$header" ] || continue
+    changed=$(ninja -C "$1" -t deps "${header#"$1"/}" | sed -n 's|^  */|/|p' | xargs -rd '\n' stat -Lc %Z 2>/dev/null |
+      sort -n | tail -n 1) || true
+    [ "${changed:-0}" -le "$(stat -c %Y "$header")" ] || rm "$header"
+  done
+}
+
 # build PRESET [TARGET...]: the targets of the preset, unless others are named. From the project's folder.
 build() {
   local preset=$1 usual_column=2
   shift
   if [ "$preset" = quick ] && quick_has_clang; then usual_column=3; fi
+  remove_stale_headers "$root/build/$preset"
   # With huge pages for its heap, a compiler is about a tenth faster.
   GLIBC_TUNABLES=glibc.malloc.hugetlb=1${GLIBC_TUNABLES:+:$GLIBC_TUNABLES} \
     quietly "Building $preset" cmake --build --preset "$preset" -j "$(nproc)" ${1:+--target "$@"}
