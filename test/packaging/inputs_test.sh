@@ -36,6 +36,7 @@ voids 'quick' append docs/start.md
 voids 'quick lint canaries campaign caf1' append test/sim/world.cpp
 voids 'quick lint' append .ci/run
 voids 'quick' append libpaxtor/README.md
+voids 'quick' append tools/lib/usual-minutes.txt
 voids 'quick canaries' append test/sim/canaries/canaries.md
 # shellcheck disable=SC2016 # The backquotes are Markdown's.
 voids 'quick caf1' append docs/start.md '<!-- test: run -->\n```sh\npaxtor status\n```'

@@ -10,7 +10,7 @@ cd "$work"
 # A project with the real script and the real CTest, which installs and builds nothing.
 mkdir -p tools/lib build
 cp "$root/tools/check" tools/
-cp "$root"/tools/lib/{test_results.py,repeat_tests.py,inputs.sh} tools/lib/
+cp "$root"/tools/lib/{test_results.py,repeat_tests.py,inputs.sh,usual-minutes.txt} tools/lib/
 cat >tools/lib/setup.sh <<'SH'
 say() { echo "$*"; }
 quietly() { "${@:2}" >/dev/null 2>&1; }

@@ -18,7 +18,8 @@ commands_of_pages() {
 fingerprint() {
   git rev-parse --git-dir >/dev/null 2>&1 || return 0
   # Some tests compare a page with the code. `quick` and `rest` run them, and other builds would find the same.
-  local pages=(':!*.md' ':!docs')
+  # The estimates of time change no result.
+  local pages=(':!*.md' ':!docs' ':!tools/lib/usual-*.txt')
   local programs=(':!examples' ':!test/'{bench,compat,docs,packaging,rehearsal,storm,system})
   # Other folders include the headers of these, but not these files.
   local simulator=(':!test/sim/'{'*.cpp',seeds.txt})
