@@ -96,17 +96,23 @@ int new_socket() {
   return fd;
 }
 
-/// A connection that has said the preamble of a node, and then says nothing.
-int silent_caller(std::uint16_t port, std::uint64_t node) {
-  const auto fd = new_socket();
-  connect_to(fd, port);
-  const auto words = net::words_of(net::node_preamble, node);
-  REQUIRE(::send(fd, words.data(), words.size(), MSG_NOSIGNAL)
-          == static_cast<ssize_t>(words.size()));
-  char verdict = 0;
-  REQUIRE(::recv(fd, &verdict, 1, 0) == 1);
-  REQUIRE(verdict == net::welcome);
-  return fd;
+/// Connections that have said the preamble of a node, and then say nothing.
+std::vector<net::channel> silent_callers(std::uint16_t port, std::uint64_t first_node,
+                                         std::size_t count) {
+  std::vector<net::channel> result;
+  for (std::size_t i = 0; i < count; ++i) {
+    const auto fd = result.emplace_back(new_socket()).fd();
+    connect_to(fd, port);
+    const auto words = net::words_of(net::node_preamble, first_node + i);
+    REQUIRE(::send(fd, words.data(), words.size(), MSG_NOSIGNAL)
+            == static_cast<ssize_t>(words.size()));
+  }
+  for (const auto& one : result) {
+    char verdict = 0;
+    REQUIRE(::recv(one.fd(), &verdict, 1, 0) == 1);
+    REQUIRE(verdict == net::welcome);
+  }
+  return result;
 }
 
 } // namespace
@@ -135,10 +141,14 @@ extern "C" int getaddrinfo(const char* node, const char* service, const addrinfo
 TEST_CASE("edges: connections that never say hello are few, and are cut") {
   linked_node a{hello_of("a", 1)};
   const auto port = a.listen();
-  std::vector<int> callers;
-  for (std::size_t i = 0; i < net::max_ungreeted + 20; ++i)
-    callers.push_back(silent_caller(port, 1000 + i));
-  CHECK(eventually([&] { return status_of(a)["turned_away"].get<std::size_t>() >= 20; }));
+  std::vector<net::channel> callers;
+  // If this process stands still, the first callers are cut before the last have come.
+  CHECK(eventually([&] {
+    callers.clear();
+    callers = silent_callers(port, 1000, net::max_ungreeted + 20);
+    return eventually([&] { return status_of(a)["turned_away"].get<std::size_t>() >= 20; },
+                      net::hello_timeout);
+  }));
   CHECK(status_of(a)["ungreeted"].get<std::size_t>() <= net::max_ungreeted);
   // They go, and who comes then is heard.
   CHECK(eventually([&] { return status_of(a)["ungreeted"] == 0; }, 60s));
@@ -146,8 +156,6 @@ TEST_CASE("edges: connections that never say hello are few, and are cut") {
   REQUIRE(eventually([&] { return a.linked_with(2) && b.linked_with(1); }));
   // A link outlives the deadline for a hello.
   CHECK_FALSE(eventually([&] { return !a.linked_with(2); }, net::hello_timeout + 500ms));
-  for (auto fd : callers)
-    ::close(fd);
 }
 
 TEST_CASE("edges: connections that say nothing at all keep nobody out") {
@@ -191,27 +199,27 @@ TEST_CASE("edges: silent connections that take every place cost no processor tim
 }
 
 TEST_CASE("edges: whoever has begun a handshake gets to its end, though many more come") {
-  linked_node a{hello_of("a", 1)};
-  const auto port = a.listen();
   const auto words = net::words_of(net::node_preamble, 2);
   const auto half = words.size() / 2;
-  const auto first = new_socket();
-  connect_to(first, port);
-  REQUIRE(::send(first, words.data(), half, MSG_NOSIGNAL) == static_cast<ssize_t>(half));
-  std::vector<int> others;
-  for (std::size_t i = 0; i < 2 * net::max_in_handshake; ++i) {
-    others.push_back(new_socket());
-    connect_to(others.back(), port);
-  }
-  REQUIRE(eventually([&] { return status_of(a)["turned_away"].get<std::size_t>() > 0; }));
-  REQUIRE(::send(first, words.data() + half, words.size() - half, MSG_NOSIGNAL)
-          == static_cast<ssize_t>(words.size() - half));
   char verdict = 0;
-  CHECK(::recv(first, &verdict, 1, 0) == 1);
+  // An attempt shows nothing if this process was so slow that the caller may count as silent.
+  const auto attempt_counts = [&] {
+    linked_node a{hello_of("a", 1)};
+    const auto port = a.listen();
+    const auto began = std::chrono::steady_clock::now();
+    const net::channel first{new_socket()};
+    connect_to(first.fd(), port);
+    ::send(first.fd(), words.data(), half, MSG_NOSIGNAL);
+    std::vector<net::channel> others;
+    for (std::size_t i = 0; i < 2 * net::max_in_handshake; ++i)
+      connect_to(others.emplace_back(new_socket()).fd(), port);
+    REQUIRE(eventually([&] { return status_of(a)["turned_away"].get<std::size_t>() > 0; }));
+    ::send(first.fd(), words.data() + half, words.size() - half, MSG_NOSIGNAL);
+    const auto paused = std::chrono::steady_clock::now() - began;
+    return ::recv(first.fd(), &verdict, 1, 0) == 1 || paused < net::silent_since_begun;
+  };
+  REQUIRE(eventually(attempt_counts));
   CHECK(verdict == net::welcome);
-  ::close(first);
-  for (auto fd : others)
-    ::close(fd);
 }
 
 TEST_CASE("edges: a host whose callers send a byte now and then keeps no other host out") {
@@ -461,7 +469,8 @@ TEST_CASE("edges: the loser of two crossed calls carries frames until the peer h
   REQUIRE(::send(loser, &net::welcome, 1, MSG_NOSIGNAL) == 1);
   // The hello of b has begun, so it waits for ours.
   REQUIRE(::recv(loser, heard, 1, 0) == 1);
-  const auto winner = silent_caller(port, 1);
+  const auto callers = silent_callers(port, 1, 1);
+  const auto winner = callers.front().fd();
 
   const auto hello = net::framed(net::mailbox::hub, session::encode_frame(hello_of("a", 1)));
   const auto frame =
@@ -487,7 +496,7 @@ TEST_CASE("edges: the loser of two crossed calls carries frames until the peer h
   CHECK((got == 0 || errno == ECONNRESET));
   CHECK(arrives(winner, frame));
   CHECK(b.notes->count("down") == 0);
-  for (const auto fd : {winner, loser, door})
+  for (const auto fd : {loser, door})
     ::close(fd);
 }
 
