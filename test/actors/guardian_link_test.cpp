@@ -70,7 +70,7 @@ public:
   char greet(std::string_view preamble = net::guardian_preamble, node_id id = me) {
     say(net::words_of(preamble, id.value));
     char verdict = 0;
-    return ::recv(fd_, &verdict, 1, 0) == 1 ? verdict : '\0';
+    return TEMP_FAILURE_RETRY(::recv(fd_, &verdict, 1, 0)) == 1 ? verdict : '\0';
   }
 
   /// The next frame; an empty one if the voter hung up.
@@ -79,7 +79,7 @@ public:
     std::string frame;
     std::array<char, 4096> buffer{};
     while (reader_.next(to, frame) != net::frame_reader::outcome::frame) {
-      const auto got = ::recv(fd_, buffer.data(), buffer.size(), 0);
+      const auto got = TEMP_FAILURE_RETRY(::recv(fd_, buffer.data(), buffer.size(), 0));
       if (got <= 0)
         return {};
       reader_.add({buffer.data(), static_cast<std::size_t>(got)});
@@ -90,7 +90,7 @@ public:
   /// The voter hangs up without a word.
   bool cut() {
     char byte = 0;
-    const auto got = ::recv(fd_, &byte, 1, 0);
+    const auto got = TEMP_FAILURE_RETRY(::recv(fd_, &byte, 1, 0));
     return got == 0 || (got < 0 && errno == ECONNRESET);
   }
 

@@ -465,10 +465,11 @@ TEST_CASE("edges: the loser of two crossed calls carries frames until the peer h
   const timeval patience{30, 0};
   REQUIRE(::setsockopt(loser, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience)) == 0);
   char heard[net::words_bytes];
-  REQUIRE(::recv(loser, heard, sizeof(heard), MSG_WAITALL) == ssize_t{sizeof(heard)});
+  REQUIRE(TEMP_FAILURE_RETRY(::recv(loser, heard, sizeof(heard), MSG_WAITALL))
+          == ssize_t{sizeof(heard)});
   REQUIRE(::send(loser, &net::welcome, 1, MSG_NOSIGNAL) == 1);
   // The hello of b has begun, so it waits for ours.
-  REQUIRE(::recv(loser, heard, 1, 0) == 1);
+  REQUIRE(TEMP_FAILURE_RETRY(::recv(loser, heard, 1, 0)) == 1);
   const auto callers = silent_callers(port, 1, 1);
   const auto winner = callers.front().fd();
 
@@ -492,7 +493,7 @@ TEST_CASE("edges: the loser of two crossed calls carries frames until the peer h
   // A peer that never closes the loser does not keep it for ever.
   ssize_t got = 1;
   while (got > 0)
-    got = ::recv(loser, heard, sizeof(heard), 0);
+    got = TEMP_FAILURE_RETRY(::recv(loser, heard, sizeof(heard), 0));
   CHECK((got == 0 || errno == ECONNRESET));
   CHECK(arrives(winner, frame));
   CHECK(b.notes->count("down") == 0);

@@ -42,7 +42,7 @@ bool stranger_is_turned_away(std::uint16_t port, const std::string& bytes) {
     (void)::send(fd, bytes.data(), bytes.size(), MSG_NOSIGNAL);
   char buffer[4096];
   ssize_t got = 0;
-  while ((got = ::recv(fd, buffer, sizeof(buffer), 0)) > 0)
+  while ((got = TEMP_FAILURE_RETRY(::recv(fd, buffer, sizeof(buffer), 0))) > 0)
     ;
   auto gone = got == 0 || errno == ECONNRESET;
   ::close(fd);

@@ -48,8 +48,9 @@ void service_notifier::send(const std::string& message) const {
   // A busy systemd may have a full queue, and a hung one must not stop the node.
   const timeval patience{5, 0};
   ::setsockopt(socket.fd(), SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
-  if (::sendto(socket.fd(), message.data(), message.size(), MSG_NOSIGNAL,
-               reinterpret_cast<const sockaddr*>(&address), size)
+  // With a timeout, the kernel does not restart the call after an interruption.
+  if (TEMP_FAILURE_RETRY(::sendto(socket.fd(), message.data(), message.size(), MSG_NOSIGNAL,
+                                  reinterpret_cast<const sockaddr*>(&address), size))
       < 0) {
     const auto why = net::errno_text(errno);
     mention("cannot report to the service manager at " + socket_ + ": " + why);

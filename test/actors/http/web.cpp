@@ -42,7 +42,8 @@ line::~line() {
 
 bool line::say(const std::string& bytes) const {
   for (std::size_t sent = 0; sent < bytes.size();) {
-    const auto moved = ::send(fd_, bytes.data() + sent, bytes.size() - sent, MSG_NOSIGNAL);
+    const auto moved =
+      TEMP_FAILURE_RETRY(::send(fd_, bytes.data() + sent, bytes.size() - sent, MSG_NOSIGNAL));
     if (moved <= 0)
       return false;
     sent += static_cast<std::size_t>(moved);
@@ -53,7 +54,7 @@ bool line::say(const std::string& bytes) const {
 std::string line::hear(const std::string& end) {
   char some[65536];
   while (end.empty() || heard_.find(end) == std::string::npos) {
-    const auto got = ::recv(fd_, some, sizeof(some), 0);
+    const auto got = TEMP_FAILURE_RETRY(::recv(fd_, some, sizeof(some), 0));
     if (got <= 0)
       return std::exchange(heard_, {});
     heard_.append(some, static_cast<std::size_t>(got));
