@@ -209,12 +209,13 @@ TEST_CASE("edges: whoever has begun a handshake gets to its end, though many mor
     const auto began = std::chrono::steady_clock::now();
     const net::channel first{new_socket()};
     connect_to(first.fd(), port);
-    ::send(first.fd(), words.data(), half, MSG_NOSIGNAL);
+    REQUIRE(::send(first.fd(), words.data(), half, MSG_NOSIGNAL) == static_cast<ssize_t>(half));
     std::vector<net::channel> others;
     for (std::size_t i = 0; i < 2 * net::max_in_handshake; ++i)
       connect_to(others.emplace_back(new_socket()).fd(), port);
     REQUIRE(eventually([&] { return status_of(a)["turned_away"].get<std::size_t>() > 0; }));
-    ::send(first.fd(), words.data() + half, words.size() - half, MSG_NOSIGNAL);
+    REQUIRE(::send(first.fd(), words.data() + half, words.size() - half, MSG_NOSIGNAL)
+            == static_cast<ssize_t>(words.size() - half));
     const auto paused = std::chrono::steady_clock::now() - began;
     return ::recv(first.fd(), &verdict, 1, 0) == 1 || paused < net::silent_since_begun;
   };
