@@ -14,7 +14,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   containers:
     - name: operator
-      image: registry.example/paxtor:0.8.0
+      image: registry.example/paxtor:0.9.0
       command: [paxtor, run, "--", sleep, infinity]
       envFrom:
         - configMapRef: {name: paxtor}
