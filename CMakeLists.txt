@@ -15,7 +15,6 @@ set(PAXTOR_SANITIZE "" CACHE STRING "Sanitizers for our own code: address,undefi
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")
 include(GNUInstallDirs)
 if(BUILD_SHARED_LIBS)
-  set(CMAKE_POSITION_INDEPENDENT_CODE ON) # the precompiled headers too
   set(CMAKE_INSTALL_RPATH "$ORIGIN" "$ORIGIN/../${CMAKE_INSTALL_LIBDIR}") # libraries find each other, programs them
 endif()
 include(PaxtorPlatform)

@@ -22,6 +22,10 @@ endif()
 add_library(paxtor_options INTERFACE)
 target_compile_options(paxtor_options INTERFACE
   -Wall -Wextra -Wpedantic -Wnon-virtual-dtor -Wimplicit-fallthrough)
+# The static libraries must link into a plugin. Programs get -fPIC too, because they share the precompiled headers, and
+# Clang refuses those under -fPIE. The second flag lets GCC inline as it does in a program.
+set(paxtor_pic_options -fPIC -fno-semantic-interposition)
+target_compile_options(paxtor_options INTERFACE ${paxtor_pic_options})
 # A unity file names its sources by absolute paths. In __FILE__ these would keep clones from sharing ccache's results.
 target_compile_options(paxtor_options INTERFACE "-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
@@ -53,7 +57,7 @@ if(PAXTOR_SANITIZE)
   add_library(paxtor_sanitizers OBJECT
     "${PROJECT_SOURCE_DIR}/test/support/sanitizers/defaults.cpp"
     "${PROJECT_SOURCE_DIR}/test/support/sanitizers/caf_order.cpp")
-  target_compile_options(paxtor_sanitizers PRIVATE ${paxtor_sanitizer_options})
+  target_compile_options(paxtor_sanitizers PRIVATE ${paxtor_sanitizer_options} ${paxtor_pic_options})
   target_compile_options(paxtor_options INTERFACE ${paxtor_sanitizer_options})
   target_compile_definitions(paxtor_options INTERFACE PAXTOR_SANITIZED) # clang has no macro of its own for it
   target_link_options(paxtor_options INTERFACE -fsanitize=${PAXTOR_SANITIZE})
