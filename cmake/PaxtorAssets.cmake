@@ -10,7 +10,7 @@ set(paxtor_type_of_ico "image/x-icon")
 set(paxtor_type_of_woff2 "font/woff2")
 
 # paxtor_assets(TARGET FOLDER [NAME=FILE...]): compiles all files of the folder into the target, but for its README.md,
-# and each FILE as NAME. actors/http/assets.hpp finds them. A file that changes costs one small compilation.
+# and each FILE as NAME. actors/http/routes/assets.hpp finds them. A changed file costs one small compilation.
 function(paxtor_assets target folder)
   file(GLOB found CONFIGURE_DEPENDS "${folder}/*")
   list(FILTER found EXCLUDE REGEX "\\.md$")
@@ -45,7 +45,7 @@ function(paxtor_assets target folder)
   set(source "${PROJECT_BINARY_DIR}/${target}_assets.cpp")
   file(CONFIGURE OUTPUT "${source}" @ONLY CONTENT
 "// Made by cmake/PaxtorAssets.cmake.
-#include \"actors/http/assets.hpp\"
+#include \"actors/http/routes/assets.hpp\"
 
 extern \"C\" {
 ${text}}

@@ -12,8 +12,8 @@
 
 #include "libpaxtor/base/cbor.hpp"
 #include "libpaxtor/base/json.hpp"
-#include "libpaxtor/registry/cell.hpp"
-#include "libpaxtor/registry/stuck_text.hpp"
+#include "libpaxtor/registry/cells/stuck_text.hpp"
+#include "libpaxtor/registry/durable/cell.hpp"
 
 namespace paxtor {
 

@@ -11,7 +11,7 @@
 #include <paxtor/error.hpp>
 
 #include "actors/client/agent_actor.hpp"
-#include "actors/client/erase_errand.hpp"
+#include "actors/client/durable/erase_errand.hpp"
 #include "actors/common/adoptions.hpp"
 #include "actors/common/answers.hpp"
 #include "actors/durable/save_messages.hpp"

@@ -17,7 +17,7 @@
 #include <paxtor/message_type.hpp>
 
 #include "libpaxtor/session/client/agent.hpp"
-#include "libpaxtor/session/node/feed_followers.hpp"
+#include "libpaxtor/session/node/durable/feed_followers.hpp"
 
 namespace paxtor::detail {
 

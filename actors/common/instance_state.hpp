@@ -27,8 +27,8 @@
 #include "actors/common/time_of_day.hpp"
 #include "actors/common/type_meter.hpp"
 #include "libpaxtor/base/time.hpp"
-#include "libpaxtor/registry/cell.hpp"
 #include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/registry/durable/cell.hpp"
 #include "libpaxtor/session/durable/recent_refusals.hpp"
 
 namespace paxtor::actors {

@@ -17,8 +17,8 @@
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/paxos/visit.hpp"
-#include "net/caf/bytes/content_hash.hpp"
 #include "net/caf/bytes/user_content.hpp"
+#include "net/caf/durable/content_hash.hpp"
 #include "net/caf/runtime/error_marks.hpp"
 
 namespace paxtor::detail {

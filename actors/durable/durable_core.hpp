@@ -30,7 +30,7 @@
 #include "actors/durable/value_format.hpp"
 #include "libpaxtor/session/durable/turn_runner.hpp"
 #include "libpaxtor/session/durable/unknown_data.hpp"
-#include "net/caf/runtime/handler_call.hpp"
+#include "net/caf/durable/handler_call.hpp"
 #include "net/caf/runtime/open_request.hpp"
 #include "net/caf/runtime/weak_timer.hpp"
 

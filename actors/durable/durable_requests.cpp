@@ -12,8 +12,8 @@
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/paxos/visit.hpp"
 #include "net/caf/bytes/arguments.hpp"
-#include "net/caf/bytes/content_hash.hpp"
 #include "net/caf/bytes/user_content.hpp"
+#include "net/caf/durable/content_hash.hpp"
 #include "net/caf/runtime/error_marks.hpp"
 
 namespace paxtor::detail {

@@ -11,7 +11,7 @@
 
 #include "actors/durable/json_request.hpp"
 #include "libpaxtor/base/json.hpp"
-#include "libpaxtor/registry/cell.hpp"
+#include "libpaxtor/registry/durable/cell.hpp"
 #include "net/caf/runtime/type_facts.hpp"
 
 namespace paxtor::actors {

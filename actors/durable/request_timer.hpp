@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "actors/common/type_meter.hpp"
-#include "net/caf/bytes/message_shape.hpp"
+#include "net/caf/durable/message_shape.hpp"
 
 namespace paxtor::actors {
 

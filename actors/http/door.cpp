@@ -11,9 +11,9 @@
 #include <paxtor/error.hpp>
 
 #include "actors/common/limits.hpp"
-#include "actors/http/assets.hpp"
-#include "actors/http/call_route.hpp"
-#include "actors/http/metrics_page.hpp"
+#include "actors/http/routes/assets.hpp"
+#include "actors/http/routes/metrics_page.hpp"
+#include "actors/http/server/call_route.hpp"
 #include "actors/node/node.hpp"
 #include "actors/roles/disk_watch.hpp"
 #include "libpaxtor/base/json.hpp"

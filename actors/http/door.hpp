@@ -12,10 +12,10 @@
 #include <caf/expected.hpp>
 
 #include "actors/config/plan.hpp"
-#include "actors/http/api.hpp"
-#include "actors/http/exchange.hpp"
-#include "actors/http/server.hpp"
-#include "actors/node/json_caller.hpp"
+#include "actors/http/routes/api.hpp"
+#include "actors/http/routes/json_caller.hpp"
+#include "actors/http/server/exchange.hpp"
+#include "actors/http/server/server.hpp"
 
 namespace paxtor::actors {
 

@@ -8,8 +8,8 @@
 #include "actors/common/report_text.hpp"
 #include "actors/config/plan.hpp"
 #include "libpaxtor/base/text.hpp"
+#include "libpaxtor/registry/cells/stuck_text.hpp"
 #include "libpaxtor/registry/level.hpp"
-#include "libpaxtor/registry/stuck_text.hpp"
 
 namespace paxtor::actors {
 

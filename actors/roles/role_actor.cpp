@@ -4,7 +4,7 @@
 #include <exception>
 #include <utility>
 
-#include "actors/roles/cell_repair.hpp"
+#include "actors/roles/durable/cell_repair.hpp"
 #include "actors/roles/store_access.hpp"
 #include "net/caf/runtime/version.hpp"
 #include "net/links/hub.hpp"

@@ -18,7 +18,7 @@
 #include "libpaxtor/paxos/config.hpp"
 #include "libpaxtor/paxos/messages.hpp"
 #include "libpaxtor/paxos/output.hpp"
-#include "libpaxtor/session/voter/cell_jobs.hpp"
+#include "libpaxtor/session/voter/durable/cell_jobs.hpp"
 #include "libpaxtor/session/voter/voter_news.hpp"
 #include "libpaxtor/session/wire/lease_options.hpp"
 

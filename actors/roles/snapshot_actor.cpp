@@ -8,7 +8,7 @@
 
 #include <unistd.h>
 
-#include "actors/roles/cell_repair.hpp"
+#include "actors/roles/durable/cell_repair.hpp"
 #include "libpaxtor/session/voter/replay.hpp"
 #include "net/caf/runtime/version.hpp"
 #include "net/links/hub.hpp"

@@ -6,8 +6,8 @@
 #include <caf/send.hpp>
 
 #include "actors/roles/acceptor_actor.hpp"
-#include "actors/roles/cell_reader_actor.hpp"
-#include "actors/roles/cell_repair.hpp"
+#include "actors/roles/durable/cell_reader_actor.hpp"
+#include "actors/roles/durable/cell_repair.hpp"
 #include "actors/roles/history_actor.hpp"
 #include "actors/roles/learner_actor.hpp"
 #include "actors/roles/proposer_actor.hpp"

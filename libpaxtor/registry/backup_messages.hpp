@@ -11,7 +11,7 @@
 #include "libpaxtor/base/blob.hpp"
 #include "libpaxtor/base/fields.hpp"
 #include "libpaxtor/base/ids.hpp"
-#include "libpaxtor/registry/cell_row.hpp"
+#include "libpaxtor/registry/durable/cell_row.hpp"
 
 namespace paxtor::registry {
 

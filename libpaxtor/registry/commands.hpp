@@ -35,7 +35,7 @@
 #include "libpaxtor/base/fields.hpp"
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/term.hpp"
-#include "libpaxtor/registry/cell.hpp"
+#include "libpaxtor/registry/durable/cell.hpp"
 #include "libpaxtor/registry/level.hpp"
 
 namespace paxtor::registry {

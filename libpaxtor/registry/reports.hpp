@@ -14,7 +14,7 @@
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/registry/backup_messages.hpp"
-#include "libpaxtor/registry/feed_messages.hpp"
+#include "libpaxtor/registry/durable/feed_messages.hpp"
 
 namespace paxtor::registry {
 

@@ -29,7 +29,7 @@
 #include "libpaxtor/base/blob.hpp"
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/result.hpp"
-#include "libpaxtor/registry/cell_row.hpp"
+#include "libpaxtor/registry/durable/cell_row.hpp"
 #include "libpaxtor/storage/draft_file.hpp"
 #include "libpaxtor/storage/store.hpp"
 

@@ -9,7 +9,7 @@
 #include <variant>
 
 #include "libpaxtor/base/codec.hpp"
-#include "libpaxtor/storage/sqlite_cell_store.hpp"
+#include "libpaxtor/storage/durable/sqlite_cell_store.hpp"
 #include "libpaxtor/storage/sqlite_tables.hpp"
 #include "libpaxtor/storage/wal_link.hpp"
 

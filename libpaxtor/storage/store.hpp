@@ -13,7 +13,7 @@
 #include "libpaxtor/base/lease_memory.hpp"
 #include "libpaxtor/paxos/openings.hpp"
 #include "libpaxtor/paxos/output.hpp"
-#include "libpaxtor/registry/cell_store.hpp"
+#include "libpaxtor/registry/durable/cell_store.hpp"
 
 namespace paxtor::storage {
 

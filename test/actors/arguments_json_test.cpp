@@ -1,6 +1,6 @@
 // What `paxtor messages` shows of a saved message's arguments.
 
-#include "net/caf/bytes/arguments_json.hpp"
+#include "net/caf/durable/arguments_json.hpp"
 
 #include <cstdint>
 #include <limits>

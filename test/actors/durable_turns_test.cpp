@@ -13,9 +13,9 @@
 
 #include "actors/client/call.hpp"
 #include "actors/common/instance_state.hpp"
+#include "actors/http/routes/json_caller.hpp"
 #include "actors/node/cluster_activity.hpp"
 #include "actors/node/cluster_report.hpp"
-#include "actors/node/json_caller.hpp"
 #include "net/caf/runtime/error_marks.hpp"
 #include "test/actors/nodes.hpp"
 

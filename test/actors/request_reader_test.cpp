@@ -6,7 +6,7 @@
 
 #include <doctest/doctest.h>
 
-#include "actors/http/request_reader.hpp"
+#include "actors/http/server/request_reader.hpp"
 
 namespace request_reader_test {
 

@@ -19,7 +19,7 @@
 
 #include "actors/common/limits.hpp"
 #include "actors/guardian/guardian_program.hpp"
-#include "actors/http/capacity.hpp"
+#include "actors/http/server/capacity.hpp"
 #include "net/transport/channel.hpp"
 #include "test/bench/account.hpp"
 #include "test/bench/bench.hpp"

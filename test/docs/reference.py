@@ -154,8 +154,9 @@ def check_cli(page: str, root: Path, program: Path) -> Iterator[str]:
 def check_http(page: str, root: Path, _: Path) -> Iterator[str]:
     real = {path: set[str]() for path in re.findall(r'path == "(/[^"]*)"', read(root / "actors/http/door.cpp"))}
     real["/assets/NAME"] = set()
-    real["/api/v1/call/TYPE/KEY/CALL"] = set(re.findall(r'name != "(\w+)"', read(root / "actors/http/call_route.cpp")))
-    routes = re.findall(r'\{"([\w/-]+)", "(\w*)", "([\w ]*)", &api::', read(root / "actors/http/api.cpp"))
+    call_route = read(root / "actors/http/server/call_route.cpp")
+    real["/api/v1/call/TYPE/KEY/CALL"] = set(re.findall(r'name != "(\w+)"', call_route))
+    routes = re.findall(r'\{"([\w/-]+)", "(\w*)", "([\w ]*)", &api::', read(root / "actors/http/routes/api.cpp"))
     real |= {f"/api/v1/{name}/{rest}".rstrip("/"): set(parameters.split()) for name, rest, parameters in routes}
     listed = {path: {match[0] for text in quoted(row[1]) if (match := re.match(r"[a-z_]+", text))}
               for row in rows(page) for path in quoted(row[0])}

@@ -45,11 +45,11 @@ foreach(target IN LISTS PAXTOR_FUZZ_TARGETS)
     # The reader of configuration files needs no CAF; what the values mean is asked above it.
     list(APPEND sources "${PROJECT_SOURCE_DIR}/tools/cli/config_file.cpp")
   elseif(target STREQUAL "http")
-    list(APPEND sources "${PROJECT_SOURCE_DIR}/actors/http/request_head.cpp"
-                        "${PROJECT_SOURCE_DIR}/actors/http/request_body.cpp"
-                        "${PROJECT_SOURCE_DIR}/actors/http/request_reader.cpp"
-                        "${PROJECT_SOURCE_DIR}/actors/http/exchange.cpp"
-                        "${PROJECT_SOURCE_DIR}/actors/http/call_route.cpp"
+    list(APPEND sources "${PROJECT_SOURCE_DIR}/actors/http/server/request_head.cpp"
+                        "${PROJECT_SOURCE_DIR}/actors/http/server/request_body.cpp"
+                        "${PROJECT_SOURCE_DIR}/actors/http/server/request_reader.cpp"
+                        "${PROJECT_SOURCE_DIR}/actors/http/server/exchange.cpp"
+                        "${PROJECT_SOURCE_DIR}/actors/http/server/call_route.cpp"
                         "${PROJECT_SOURCE_DIR}/actors/durable/json_request.cpp")
   endif()
   paxtor_fuzz_program(paxtor-fuzz-${target} ${sources})

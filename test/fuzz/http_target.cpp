@@ -10,11 +10,11 @@
 
 #include <nlohmann/json.hpp>
 
-#include "actors/http/call_route.hpp"
-#include "actors/http/exchange.hpp"
-#include "actors/http/request_body.hpp"
-#include "actors/http/request_head.hpp"
-#include "actors/http/request_reader.hpp"
+#include "actors/http/server/call_route.hpp"
+#include "actors/http/server/exchange.hpp"
+#include "actors/http/server/request_body.hpp"
+#include "actors/http/server/request_head.hpp"
+#include "actors/http/server/request_reader.hpp"
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "test/fuzz/fuzz.hpp"

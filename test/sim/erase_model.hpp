@@ -14,7 +14,7 @@ namespace paxtor::sim {
 
 class node_side;
 
-/// Drives session::erasure, as actors/client/erase_errand does. It dies with its process.
+/// Drives session::erasure, as actors/client/durable/erase_errand does. It dies with its process.
 class erase_model {
 public:
   erase_model(sim_context& all, process& home, node_side& node)

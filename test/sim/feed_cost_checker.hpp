@@ -9,7 +9,7 @@
 #include <map>
 
 #include "libpaxtor/base/ids.hpp"
-#include "libpaxtor/registry/feed_messages.hpp"
+#include "libpaxtor/registry/durable/feed_messages.hpp"
 #include "test/sim/cell_model.hpp"
 #include "test/sim/finding.hpp"
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "libpaxtor/base/random.hpp"
-#include "libpaxtor/session/node/feed_followers.hpp"
+#include "libpaxtor/session/node/durable/feed_followers.hpp"
 #include "test/sim/feed_checker.hpp"
 #include "test/sim/sim_context.hpp"
 

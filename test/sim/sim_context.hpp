@@ -13,7 +13,7 @@
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/paxos/config.hpp"
 #include "libpaxtor/session/durable/delivery.hpp"
-#include "libpaxtor/session/node/feed_followers.hpp"
+#include "libpaxtor/session/node/durable/feed_followers.hpp"
 #include "libpaxtor/session/wire/lease_options.hpp"
 #include "test/sim/checkers.hpp"
 #include "test/sim/cluster_records.hpp"

@@ -15,8 +15,8 @@
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/registry/cells/kept_cell.hpp"
 #include "libpaxtor/registry/cells/map_cell_store.hpp"
+#include "libpaxtor/storage/durable/sqlite_cell_store.hpp"
 #include "libpaxtor/storage/memory_store.hpp"
-#include "libpaxtor/storage/sqlite_cell_store.hpp"
 #include "test/unit/faulty_vfs.hpp"
 #include "test/unit/store_help.hpp"
 

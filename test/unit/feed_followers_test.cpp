@@ -1,7 +1,7 @@
 // D9 on the follower's node. This world's leader announces no change unless the test does.
 
-#include "libpaxtor/registry/row_page.hpp"
-#include "libpaxtor/session/node/feed_lag.hpp"
+#include "libpaxtor/registry/durable/row_page.hpp"
+#include "libpaxtor/session/node/durable/feed_lag.hpp"
 #include "test/unit/node_world.hpp"
 
 namespace paxtor::session::agent_test::following {

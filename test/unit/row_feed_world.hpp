@@ -8,7 +8,7 @@
 #include <string>
 
 #include "libpaxtor/registry/cells/kept_cell.hpp"
-#include "libpaxtor/registry/row_page.hpp"
+#include "libpaxtor/registry/durable/row_page.hpp"
 #include "test/unit/cell_replica.hpp"
 #include "test/unit/cluster_world.hpp"
 

@@ -10,7 +10,7 @@
 #include "libpaxtor/registry/cells/cell_copy.hpp"
 #include "libpaxtor/registry/cells/cell_merge.hpp"
 #include "libpaxtor/registry/cells/kept_cell.hpp"
-#include "libpaxtor/session/voter/cell_jobs.hpp"
+#include "libpaxtor/session/voter/durable/cell_jobs.hpp"
 #include "test/support/ground/model_cell_store.hpp"
 #include "test/unit/cell_replica.hpp"
 #include "test/unit/cluster_world.hpp"

@@ -15,13 +15,13 @@
 #include <nlohmann/json.hpp>
 
 #include "libpaxtor/base/random.hpp"
+#include "libpaxtor/registry/cells/stuck_text.hpp"
 #include "libpaxtor/registry/replies.hpp"
-#include "libpaxtor/registry/stuck_text.hpp"
 #include "libpaxtor/session/durable/erasure.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
 #include "libpaxtor/session/durable/sleeping_inbox.hpp"
 #include "libpaxtor/session/durable/turn_runner.hpp"
-#include "libpaxtor/session/voter/host_saves.hpp"
+#include "libpaxtor/session/voter/durable/host_saves.hpp"
 #include "test/unit/cluster_world.hpp"
 
 namespace stuck_messages_test {

@@ -5,7 +5,7 @@
 
 #include <CLI/CLI.hpp>
 
-#include "actors/node/json_caller.hpp"
+#include "actors/http/routes/json_caller.hpp"
 #include "libpaxtor/base/exact_json.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "tools/cli/exit_status.hpp"

@@ -11,10 +11,10 @@
 
 #include <CLI/CLI.hpp>
 
-#include "actors/api/feed_relay.hpp"
+#include "actors/api/durable/feed_relay.hpp"
 #include "actors/common/boot_clock.hpp"
-#include "libpaxtor/session/node/feed_cursor.hpp"
-#include "libpaxtor/session/node/feed_lag.hpp"
+#include "libpaxtor/session/node/durable/feed_cursor.hpp"
+#include "libpaxtor/session/node/durable/feed_lag.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/literal_words.hpp"
 #include "tools/cli/owners.hpp"

@@ -12,10 +12,10 @@
 #include <CLI/CLI.hpp>
 
 #include "actors/client/call.hpp"
+#include "libpaxtor/registry/cells/stuck_text.hpp"
 #include "libpaxtor/registry/history/event_recorder.hpp"
 #include "libpaxtor/registry/reports.hpp"
-#include "libpaxtor/registry/stuck_text.hpp"
-#include "net/caf/bytes/arguments_json.hpp"
+#include "net/caf/durable/arguments_json.hpp"
 #include "tools/cli/owners.hpp"
 #include "tools/cli/progress.hpp"
 #include "tools/cli/query.hpp"

@@ -19,7 +19,7 @@
 
 #include "actors/client/call.hpp"
 #include "libpaxtor/base/json.hpp"
-#include "libpaxtor/registry/cell.hpp"
+#include "libpaxtor/registry/durable/cell.hpp"
 #include "tools/cli/batch.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/literal_words.hpp"

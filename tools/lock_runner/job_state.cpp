@@ -16,8 +16,8 @@
 
 #include "libpaxtor/base/cbor.hpp"
 #include "libpaxtor/base/json.hpp"
-#include "libpaxtor/registry/cell.hpp"
 #include "libpaxtor/registry/commands.hpp"
+#include "libpaxtor/registry/durable/cell.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/progress.hpp"
 #include "tools/cli/text.hpp"

@@ -7,7 +7,7 @@
 #include <caf/event_based_actor.hpp>
 #include <caf/send.hpp>
 
-#include "actors/api/feed_relay.hpp"
+#include "actors/api/durable/feed_relay.hpp"
 #include "actors/common/boot_clock.hpp"
 #include "tools/cli/stay.hpp"
 

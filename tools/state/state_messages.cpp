@@ -10,8 +10,8 @@
 
 #include "actors/client/call.hpp"
 #include "actors/durable/save_messages.hpp"
+#include "libpaxtor/registry/cells/stuck_text.hpp"
 #include "libpaxtor/registry/reports.hpp"
-#include "libpaxtor/registry/stuck_text.hpp"
 #include "tools/cli/batch.hpp"
 #include "tools/cli/owners.hpp"
 #include "tools/cli/query.hpp"

@@ -15,11 +15,11 @@
 #include <utility>
 #include <vector>
 
-#include "libpaxtor/registry/cell_store.hpp"
 #include "libpaxtor/registry/cells/cell_section.hpp"
 #include "libpaxtor/registry/cells/kept_cell.hpp"
 #include "libpaxtor/registry/cells/spilled_parts.hpp"
 #include "libpaxtor/registry/cells/timer_queue.hpp"
+#include "libpaxtor/registry/durable/cell_store.hpp"
 
 namespace paxtor::registry {
 

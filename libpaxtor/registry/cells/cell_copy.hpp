@@ -8,8 +8,8 @@
 
 #include <cstddef>
 
-#include "libpaxtor/registry/cell_store.hpp"
 #include "libpaxtor/registry/cells/cell_section.hpp"
+#include "libpaxtor/registry/durable/cell_store.hpp"
 
 namespace paxtor::registry {
 

@@ -12,7 +12,7 @@
 #include "libpaxtor/registry/cells/cell_cache.hpp"
 #include "libpaxtor/registry/cells/recent_erasures.hpp"
 #include "libpaxtor/registry/cells/recent_saves.hpp"
-#include "libpaxtor/registry/feed_messages.hpp"
+#include "libpaxtor/registry/durable/feed_messages.hpp"
 
 namespace paxtor::registry {
 

@@ -9,9 +9,9 @@
 #include <memory>
 #include <string>
 
-#include "libpaxtor/registry/cell_store.hpp"
 #include "libpaxtor/registry/cells/cell_scrub.hpp"
 #include "libpaxtor/registry/cells/cell_section.hpp"
+#include "libpaxtor/registry/durable/cell_store.hpp"
 
 namespace paxtor::registry {
 

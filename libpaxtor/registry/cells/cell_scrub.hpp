@@ -8,7 +8,7 @@
 #include <span>
 #include <string>
 
-#include "libpaxtor/registry/cell_store.hpp"
+#include "libpaxtor/registry/durable/cell_store.hpp"
 
 namespace paxtor::registry {
 

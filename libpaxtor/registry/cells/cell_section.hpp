@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "libpaxtor/registry/cell_row.hpp"
+#include "libpaxtor/registry/durable/cell_row.hpp"
 
 namespace paxtor::registry {
 

@@ -14,13 +14,13 @@
 #include <vector>
 
 #include "libpaxtor/base/term.hpp"
-#include "libpaxtor/registry/cell.hpp"
 #include "libpaxtor/registry/cells/cell_cache.hpp"
 #include "libpaxtor/registry/cells/recent_erasures.hpp"
 #include "libpaxtor/registry/cells/recent_saves.hpp"
 #include "libpaxtor/registry/cells/row_journal.hpp"
+#include "libpaxtor/registry/durable/cell.hpp"
+#include "libpaxtor/registry/durable/feed_messages.hpp"
 #include "libpaxtor/registry/effects.hpp"
-#include "libpaxtor/registry/feed_messages.hpp"
 #include "libpaxtor/registry/table.hpp"
 
 namespace paxtor::registry {

@@ -11,8 +11,8 @@
 #include <string_view>
 
 #include "libpaxtor/base/term.hpp"
-#include "libpaxtor/registry/cell.hpp"
-#include "libpaxtor/registry/cell_row.hpp"
+#include "libpaxtor/registry/durable/cell.hpp"
+#include "libpaxtor/registry/durable/cell_row.hpp"
 
 namespace paxtor::registry {
 

@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-#include "libpaxtor/registry/cell_store.hpp"
+#include "libpaxtor/registry/durable/cell_store.hpp"
 
 namespace paxtor::registry {
 

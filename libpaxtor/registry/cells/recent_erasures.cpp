@@ -1,7 +1,7 @@
 #include "libpaxtor/registry/cells/recent_erasures.hpp"
 
 #include "libpaxtor/base/canary.hpp"
-#include "libpaxtor/registry/cell_row.hpp"
+#include "libpaxtor/registry/durable/cell_row.hpp"
 
 namespace paxtor::registry {
 

@@ -8,7 +8,7 @@
 
 #include "libpaxtor/registry/cells/cell_cache.hpp"
 #include "libpaxtor/registry/cells/row_journal.hpp"
-#include "libpaxtor/registry/row_page.hpp"
+#include "libpaxtor/registry/durable/row_page.hpp"
 
 namespace paxtor::registry {
 

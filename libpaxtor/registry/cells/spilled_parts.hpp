@@ -13,8 +13,8 @@
 #include <string_view>
 #include <vector>
 
-#include "libpaxtor/registry/cell_store.hpp"
 #include "libpaxtor/registry/cells/cell_section.hpp"
+#include "libpaxtor/registry/durable/cell_store.hpp"
 
 namespace paxtor::registry {
 

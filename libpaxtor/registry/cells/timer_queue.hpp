@@ -6,7 +6,7 @@
 #include <set>
 #include <string>
 
-#include "libpaxtor/registry/cell_store.hpp"
+#include "libpaxtor/registry/durable/cell_store.hpp"
 
 namespace paxtor::registry {
 

@@ -10,7 +10,7 @@
 
 #include <paxtor/reports.hpp>
 
-#include "libpaxtor/registry/feed_messages.hpp"
+#include "libpaxtor/registry/durable/feed_messages.hpp"
 
 namespace paxtor::session {
 

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/registry/cells/stuck_text.hpp"
 #include "libpaxtor/registry/reports.hpp"
-#include "libpaxtor/registry/stuck_text.hpp"
 #include "libpaxtor/session/durable/outbox.hpp"
 
 namespace paxtor::session {

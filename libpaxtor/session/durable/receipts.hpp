@@ -15,7 +15,7 @@
 
 #include "libpaxtor/base/blob.hpp"
 #include "libpaxtor/base/fields.hpp"
-#include "libpaxtor/registry/cell.hpp"
+#include "libpaxtor/registry/durable/cell.hpp"
 #include "libpaxtor/session/durable/drawn_keys.hpp"
 
 namespace paxtor::session {

@@ -6,7 +6,7 @@
 
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
-#include "libpaxtor/registry/cell.hpp"
+#include "libpaxtor/registry/durable/cell.hpp"
 
 namespace paxtor::session {
 

@@ -15,7 +15,7 @@
 
 #include "libpaxtor/base/blob.hpp"
 #include "libpaxtor/base/fields.hpp"
-#include "libpaxtor/registry/cell.hpp"
+#include "libpaxtor/registry/durable/cell.hpp"
 
 namespace paxtor::session {
 

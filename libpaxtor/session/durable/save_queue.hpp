@@ -14,7 +14,7 @@
 #include <variant>
 #include <vector>
 
-#include "libpaxtor/registry/cell.hpp"
+#include "libpaxtor/registry/durable/cell.hpp"
 #include "libpaxtor/session/client/agent.hpp"
 
 namespace paxtor::session {

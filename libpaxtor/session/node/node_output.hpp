@@ -11,7 +11,7 @@
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/session/client/agent_messages.hpp"
 #include "libpaxtor/session/durable/save_queue.hpp"
-#include "libpaxtor/session/node/feed_followers.hpp"
+#include "libpaxtor/session/node/durable/feed_followers.hpp"
 #include "libpaxtor/session/node/key_observers.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
 

@@ -11,8 +11,8 @@
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/paxos/learner.hpp"
 #include "libpaxtor/registry/cells/cell_merge.hpp"
-#include "libpaxtor/session/voter/catch_up.hpp"
-#include "libpaxtor/session/voter/cell_jobs.hpp"
+#include "libpaxtor/session/voter/durable/catch_up.hpp"
+#include "libpaxtor/session/voter/durable/cell_jobs.hpp"
 #include "libpaxtor/session/voter/registrar.hpp"
 #include "libpaxtor/session/voter/voter_news.hpp"
 

@@ -18,8 +18,8 @@
 #include "libpaxtor/base/result.hpp"
 #include "libpaxtor/paxos/learner.hpp"
 #include "libpaxtor/registry/backup_messages.hpp"
-#include "libpaxtor/registry/cell_store.hpp"
-#include "libpaxtor/session/voter/copy_pace.hpp"
+#include "libpaxtor/registry/durable/cell_store.hpp"
+#include "libpaxtor/session/voter/durable/copy_pace.hpp"
 
 namespace paxtor::session {
 

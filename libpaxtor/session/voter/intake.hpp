@@ -6,7 +6,7 @@
 #include <string>
 
 #include "libpaxtor/base/time.hpp"
-#include "libpaxtor/session/voter/cell_gate.hpp"
+#include "libpaxtor/session/voter/durable/cell_gate.hpp"
 #include "libpaxtor/session/voter/lessor.hpp"
 #include "libpaxtor/session/voter/proposal_queue.hpp"
 #include "libpaxtor/session/voter/rights.hpp"

@@ -5,7 +5,7 @@
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/paxos/output.hpp"
-#include "libpaxtor/session/voter/cell_gate.hpp"
+#include "libpaxtor/session/voter/durable/cell_gate.hpp"
 #include "libpaxtor/session/voter/intake.hpp"
 #include "libpaxtor/session/voter/leader_timers.hpp"
 #include "libpaxtor/session/voter/lessor.hpp"

@@ -12,9 +12,9 @@
 #include "libpaxtor/paxos/output.hpp"
 #include "libpaxtor/registry/machine/machine.hpp"
 #include "libpaxtor/session/voter/balancer.hpp"
+#include "libpaxtor/session/voter/durable/state_comparison.hpp"
 #include "libpaxtor/session/voter/name_holders.hpp"
 #include "libpaxtor/session/voter/observed_keys.hpp"
-#include "libpaxtor/session/voter/state_comparison.hpp"
 #include "libpaxtor/session/voter/voter_news.hpp"
 #include "libpaxtor/session/wire/messages.hpp"
 

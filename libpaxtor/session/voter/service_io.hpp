@@ -11,7 +11,7 @@
 
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/paxos/output.hpp"
-#include "libpaxtor/session/voter/cell_jobs.hpp"
+#include "libpaxtor/session/voter/durable/cell_jobs.hpp"
 #include "libpaxtor/session/voter/voter_news.hpp"
 #include "libpaxtor/session/wire/lease_options.hpp"
 #include "libpaxtor/session/wire/messages.hpp"

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "libpaxtor/base/ids.hpp"
-#include "libpaxtor/session/voter/host_saves.hpp"
+#include "libpaxtor/session/voter/durable/host_saves.hpp"
 #include "libpaxtor/session/voter/proposed_commands.hpp"
 #include "libpaxtor/session/wire/messages.hpp"
 

@@ -7,7 +7,7 @@
 #include <paxtor/durable.hpp>
 #include <paxtor/testing.hpp>
 
-#include "net/caf/bytes/content_hash.hpp"
+#include "net/caf/durable/content_hash.hpp"
 #include "test/actors/http/web.hpp"
 
 namespace wallet_before {

@@ -8,8 +8,8 @@
 
 #include "actors/durable/call_shares.hpp"
 #include "actors/durable/json_request.hpp"
-#include "actors/http/capacity.hpp"
-#include "actors/http/handshake_queue.hpp"
+#include "actors/http/server/capacity.hpp"
+#include "actors/http/server/handshake_queue.hpp"
 
 namespace http_capacity_test {
 

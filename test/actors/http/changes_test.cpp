@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "actors/http/access.hpp"
-#include "actors/http/api.hpp"
+#include "actors/http/routes/api.hpp"
+#include "actors/http/server/access.hpp"
 #include "libpaxtor/base/cbor.hpp"
 #include "test/actors/http/web.hpp"
 

@@ -3,8 +3,8 @@
 #include <string>
 #include <vector>
 
-#include "actors/http/api.hpp"
-#include "actors/http/event_stream.hpp"
+#include "actors/http/routes/api.hpp"
+#include "actors/http/routes/event_stream.hpp"
 #include "test/actors/http/web.hpp"
 
 namespace http_events_test {

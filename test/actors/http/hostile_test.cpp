@@ -6,8 +6,8 @@
 
 #include <paxtor/error.hpp>
 
-#include "actors/http/request_head.hpp"
-#include "actors/http/server.hpp"
+#include "actors/http/server/request_head.hpp"
+#include "actors/http/server/server.hpp"
 #include "libpaxtor/base/random.hpp"
 #include "test/actors/http/web.hpp"
 

@@ -1,12 +1,12 @@
 // The search over locks, singletons and saved state, the largest keys, and the view of one state.
 
-#include "actors/http/key_lists.hpp"
+#include "actors/http/routes/key_lists.hpp"
 
 #include <string>
 #include <vector>
 
-#include "actors/http/access.hpp"
-#include "actors/http/state_view.hpp"
+#include "actors/http/routes/state_view.hpp"
+#include "actors/http/server/access.hpp"
 #include "libpaxtor/base/cbor.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/session/durable/named_alarms.hpp"

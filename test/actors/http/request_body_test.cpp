@@ -7,7 +7,7 @@
 #include <doctest/doctest.h>
 
 #include "actors/durable/json_request.hpp"
-#include "actors/http/request_body.hpp"
+#include "actors/http/server/request_body.hpp"
 
 namespace request_body_test {
 

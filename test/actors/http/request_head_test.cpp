@@ -4,7 +4,7 @@
 
 #include <doctest/doctest.h>
 
-#include "actors/http/request_head.hpp"
+#include "actors/http/server/request_head.hpp"
 
 namespace request_head_test {
 

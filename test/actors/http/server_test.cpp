@@ -15,7 +15,7 @@
 #include <poll.h>
 #include <sys/socket.h>
 
-#include "actors/http/server.hpp"
+#include "actors/http/server/server.hpp"
 #include "net/transport/endpoint.hpp"
 #include "test/actors/authority.hpp"
 #include "test/actors/http/web.hpp"

@@ -22,9 +22,9 @@ BEGIN {
   data = " paxos/bounds paxos/config paxos/messages paxos/output paxos/visit session/wire/frame " \
          "session/wire/wire_rules " \
          "session/wire/lease_options session/join/join_messages session/voter/voter_news " \
-         "session/voter/cell_jobs registry/cell_store " \
-         "registry/cell registry/commands registry/effects registry/interface_codes registry/level registry/reports " \
-         "registry/instance_diagnosis registry/key_prefix registry/stuck_text "
+         "session/voter/durable/cell_jobs registry/durable/cell_store registry/durable/cell " \
+         "registry/commands registry/effects registry/interface_codes registry/level registry/reports " \
+         "registry/instance_diagnosis registry/key_prefix registry/cells/stuck_text "
   drives["acceptor_actor"] = " paxos/acceptor "
   drives["proposer_actor"] = " session/voter/leader_side "
   drives["learner_actor"] = " session/voter/applier "
@@ -38,7 +38,7 @@ BEGIN {
   drives["adoptions"] = " session/client/owner_groups "
   drives["own_promise"] = " session/wire/sole_voter "
   drives["answers"] = " session/client/agent session/durable/feed_changes "
-  drives["call"] = " session/client/agent session/node/feed_followers "
+  drives["call"] = " session/client/agent session/node/durable/feed_followers "
   drives["feed_relay"] = " session/durable/feed_changes "
   drives["host_links"] = " session/singleton/name_resolver "
   drives["proxy_state"] = " session/singleton/name_resolver session/singleton/waiting_messages "
@@ -61,10 +61,11 @@ BEGIN {
 
   # The subfolders of a floor, lowest first; "." is the floor's own folder. A file includes only its own subfolder and
   # earlier ones, so no cycle can form.
-  rooms["libpaxtor/registry"] = " . history locks cells singletons kv machine "
+  rooms["libpaxtor/registry"] = " durable . history locks cells singletons kv machine "
   rooms["libpaxtor/session"] = " wire join voter client durable singleton node "
   rooms["net"] = " transport guardian telemetry caf links "
   rooms["actors"] = " common config roles durable singleton client guardian node http api testing "
+  rooms["actors/http"] = " server routes . "
   rooms["tools"] = " cli certs lock_runner state commands . "
   rooms["tools/state"] = " . mirror archive backup export import "
 

@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #include "libpaxtor/base/random.hpp"
-#include "libpaxtor/session/node/feed_cursor.hpp"
+#include "libpaxtor/session/node/durable/feed_cursor.hpp"
 #include "test/system/cluster/sql_reader.hpp"
 #include "test/system/cluster/support.hpp"
 #include "tools/cli/exit_status.hpp"

@@ -15,7 +15,7 @@
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/registry/cells/map_cell_store.hpp"
 #include "libpaxtor/registry/image.hpp"
-#include "libpaxtor/storage/cell_tables.hpp"
+#include "libpaxtor/storage/durable/cell_tables.hpp"
 #include "libpaxtor/storage/snapshot_file.hpp"
 #include "test/system/cluster/support.hpp"
 #include "tools/state/backup/stamp_store.hpp"

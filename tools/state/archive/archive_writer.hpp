@@ -12,8 +12,8 @@
 #include <string>
 #include <string_view>
 
-#include "libpaxtor/registry/row_page.hpp"
-#include "libpaxtor/session/node/feed_cursor.hpp"
+#include "libpaxtor/registry/durable/row_page.hpp"
+#include "libpaxtor/session/node/durable/feed_cursor.hpp"
 #include "tools/state/archive/archive_tables.hpp"
 
 namespace paxtor::tools {

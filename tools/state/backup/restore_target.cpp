@@ -4,7 +4,7 @@
 #include <system_error>
 #include <utility>
 
-#include "libpaxtor/storage/sqlite_cell_store.hpp"
+#include "libpaxtor/storage/durable/sqlite_cell_store.hpp"
 #include "tools/cli/exit_status.hpp"
 
 namespace paxtor::tools {

@@ -8,7 +8,7 @@
 #include <string>
 
 #include "actors/config/data_dir.hpp"
-#include "libpaxtor/registry/cell_store.hpp"
+#include "libpaxtor/registry/durable/cell_store.hpp"
 #include "libpaxtor/storage/seeded_store.hpp"
 #include "tools/cli/signals.hpp"
 

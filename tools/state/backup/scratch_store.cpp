@@ -6,7 +6,7 @@
 #include <system_error>
 #include <tuple>
 
-#include "libpaxtor/storage/sqlite_cell_store.hpp"
+#include "libpaxtor/storage/durable/sqlite_cell_store.hpp"
 #include "tools/cli/deferred_signals.hpp"
 #include "tools/cli/exit_status.hpp"
 

@@ -5,7 +5,7 @@
 
 #include <memory>
 
-#include "libpaxtor/registry/cell_store.hpp"
+#include "libpaxtor/registry/durable/cell_store.hpp"
 
 namespace paxtor::tools {
 

@@ -8,7 +8,7 @@
 
 #include "libpaxtor/session/voter/new_cluster.hpp"
 #include "libpaxtor/storage/damaged_store.hpp"
-#include "libpaxtor/storage/sqlite_cell_store.hpp"
+#include "libpaxtor/storage/durable/sqlite_cell_store.hpp"
 #include "libpaxtor/storage/sqlite_store.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/progress.hpp"

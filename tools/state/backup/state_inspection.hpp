@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "libpaxtor/base/ids.hpp"
-#include "libpaxtor/registry/cell_store.hpp"
+#include "libpaxtor/registry/durable/cell_store.hpp"
 
 namespace paxtor::tools {
 

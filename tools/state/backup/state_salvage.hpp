@@ -3,7 +3,7 @@
 /// \file
 /// `paxtor state export --skip-damaged`: reads past the damage in a cell store.
 
-#include "libpaxtor/registry/cell_store.hpp"
+#include "libpaxtor/registry/durable/cell_store.hpp"
 #include "tools/cli/progress.hpp"
 
 namespace paxtor::tools {

@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "libpaxtor/base/digest.hpp"
-#include "libpaxtor/registry/cell.hpp"
+#include "libpaxtor/registry/durable/cell.hpp"
 #include "tools/state/export/export_fields.hpp"
 #include "tools/state/export/state_rows.hpp"
 

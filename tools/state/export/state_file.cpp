@@ -4,7 +4,7 @@
 
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/base/json.hpp"
-#include "libpaxtor/registry/cell.hpp"
+#include "libpaxtor/registry/durable/cell.hpp"
 #include "tools/cli/owners.hpp"
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"

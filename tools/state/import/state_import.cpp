@@ -13,7 +13,7 @@
 #include <paxtor/admin.hpp>
 
 #include "actors/client/call.hpp"
-#include "libpaxtor/registry/cell.hpp"
+#include "libpaxtor/registry/durable/cell.hpp"
 #include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "libpaxtor/session/durable/feed_changes.hpp"

@@ -7,13 +7,13 @@
 
 #include <nlohmann/json.hpp>
 
-#include "actors/api/state_calls.hpp"
+#include "actors/api/durable/state_calls.hpp"
 #include "libpaxtor/base/cbor.hpp"
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/base/exact_json.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/term.hpp"
-#include "libpaxtor/registry/cell.hpp"
+#include "libpaxtor/registry/durable/cell.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/owners.hpp"
 #include "tools/cli/query.hpp"

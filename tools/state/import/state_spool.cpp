@@ -3,7 +3,7 @@
 #include <utility>
 #include <variant>
 
-#include "libpaxtor/registry/cell.hpp"
+#include "libpaxtor/registry/durable/cell.hpp"
 #include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "tools/state/export/state_rows.hpp"
