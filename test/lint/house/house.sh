@@ -28,6 +28,11 @@ violations() {
       [ -f "$path" ] || echo "$file:$line: path: \"$path\" is no file under the root"
     done
 
+  # The core includes exactly those headers of durable state that the list names.
+  { grep -E '^(libpaxtor|net|actors)/' <<<"$cpp_files" || true; } |
+    { xargs -rd '\n' grep -HnE '^ *# *include *"' || true; } |
+    awk -v list=test/lint/house/durable_includes.txt -f "$here/durable.awk"
+
   # Links in pages lead to files and folders that exist.
   { xargs -d '\n' grep -HnoE '\]\([^)# ]+(\.[a-z]+|/)[)#]' || true; } < <(grep '\.md$' <<<"$all_files" || true) |
     while IFS=: read -r file line text; do

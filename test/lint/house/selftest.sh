@@ -8,6 +8,8 @@ kept=$(mktemp -d) # the tree that keeps the rules
 trap 'rm -rf "$tree" "$kept"' EXIT
 failures=0
 cases=0
+durable_list=test/lint/house/durable_includes.txt
+durable_entry='libpaxtor/storage/a.cpp libpaxtor/storage/durable/a.hpp'
 
 put() { # put FILE LINE...
   [[ $1 != */* || -d "$tree/${1%/*}" ]] || mkdir -p "$tree/${1%/*}"
@@ -36,6 +38,11 @@ make_tree() {
   put libpaxtor/include/paxtor/a.hpp '#pragma once' '#include <paxtor/b.hpp>' '#include <caf/all.hpp>'
   put libpaxtor/include/paxtor/b.hpp '#pragma once'
   put test/a_test.cpp '#include "actors/api/a.cpp"'
+  put libpaxtor/storage/durable/a.hpp '#pragma once'
+  put libpaxtor/storage/durable/b.hpp '#pragma once' '#include "libpaxtor/storage/durable/a.hpp"'
+  put libpaxtor/storage/a.cpp '#include "libpaxtor/storage/durable/a.hpp"'
+  put actors/http/routes/a.hpp '#pragma once' '#include "libpaxtor/storage/durable/a.hpp"'
+  put $durable_list '# A comment.' "$durable_entry"
   # Mentions that are no use.
   put libpaxtor/base/b.cpp '// std::mutex, steady_clock' '/* std::thread' 'random_device */' \
       'auto text = "std::mutex \" system_clock";' "auto n = 1'000'000; auto c = '\"'; auto run_time(int);" \
@@ -101,8 +108,29 @@ fails_with 'net/caf/bad.cpp:1: room:'
 put libpaxtor/registry/locks/a.hpp '#pragma once'
 put libpaxtor/registry/bad.cpp '#include "libpaxtor/registry/locks/a.hpp"'
 fails_with 'libpaxtor/registry/bad.cpp:1: room:'
+put actors/http/server/bad.cpp '#include "actors/http/routes/a.hpp"'
+fails_with 'actors/http/server/bad.cpp:1: room:'
 put actors/attic/bad.cpp 'int a;'
 fails_with 'actors/attic/bad.cpp:1: room:'
+
+# The core's includes of durable state.
+for file in libpaxtor/registry/cells/a.hpp libpaxtor/session/voter/durable/a.hpp actors/durable/a.hpp; do
+  put $file '#pragma once'
+  put actors/api/bad.cpp '' "#include \"$file\""
+  fails_with 'actors/api/bad.cpp:2: durable:'
+done
+put libpaxtor/storage/bad.cpp '#include "libpaxtor/storage/durable/a.hpp"' # Listed only for another file.
+fails_with 'libpaxtor/storage/bad.cpp:1: durable:'
+put libpaxtor/storage/a.cpp '#include "libpaxtor/storage/durable/a.hpp"' '#include "libpaxtor/storage/durable/b.hpp"'
+fails_with 'libpaxtor/storage/a.cpp:2: durable:'
+put libpaxtor/storage/a.cpp '// #include "libpaxtor/storage/durable/a.hpp"'
+fails_with "$durable_list:2: durable:"
+rm "$tree/libpaxtor/storage/a.cpp"
+fails_with "$durable_list:2: durable:"
+put $durable_list "$durable_entry" "$durable_entry"
+fails_with "$durable_list:2: durable:"
+rm "$tree/$durable_list"
+fails_with 'libpaxtor/storage/a.cpp:1: durable:'
 
 # What the pure floors may not use.
 for header in thread mutex atomic shared_mutex condition_variable random fstream iostream filesystem unordered_map \
