@@ -1,24 +1,22 @@
 #include "tools/state/temporary_database.hpp"
 
-#include <algorithm>
-#include <array>
-#include <cstdlib>
 #include <string>
 
-#include <unistd.h>
-
 #include "tools/cli/exit_status.hpp"
+#include "tools/state/temporary_directory.hpp"
 
 namespace paxtor::tools {
 
-bool has_temporary_directory() {
-  const std::array<const char*, 4> paths{std::getenv("TMPDIR"), "/var/tmp", "/tmp", "."};
-  return std::ranges::any_of(
-    paths, [](const char* path) { return path != nullptr && ::access(path, W_OK | X_OK) == 0; });
-}
-
 void begin_temporary_database(storage::connection& db, int cache_kib) {
-  db.execute(has_temporary_directory() ? "PRAGMA temp_store=FILE" : "PRAGMA temp_store=MEMORY");
+  if (const auto directory = temporary_directory()) {
+    // A pragma takes no parameters. This one holds for the whole process.
+    std::string quoted;
+    for (const char letter : *directory)
+      quoted.append(letter == '\'' ? 2 : 1, letter);
+    db.execute("PRAGMA temp_store_directory='" + quoted + "'; PRAGMA temp_store=FILE");
+  } else {
+    db.execute("PRAGMA temp_store=MEMORY");
+  }
   db.execute("PRAGMA temp.cache_size=-" + std::to_string(cache_kib));
   // The transaction never ends, so pages are written only when the cache is full.
   db.execute("PRAGMA temp.journal_mode=OFF; BEGIN");

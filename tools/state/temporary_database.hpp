@@ -8,9 +8,6 @@
 
 namespace paxtor::tools {
 
-/// False if SQLite has no directory for that file, as in a read-only container.
-[[nodiscard]] bool has_temporary_directory();
-
 /// Prepares `db` for `CREATE TEMP TABLE`. Without a temporary directory, the tables stay in memory.
 /// Throws db_error.
 void begin_temporary_database(storage::connection& db, int cache_kib);

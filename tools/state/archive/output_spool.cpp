@@ -19,22 +19,21 @@
 
 #include "net/transport/channel.hpp"
 #include "tools/cli/exit_status.hpp"
+#include "tools/state/temporary_directory.hpp"
 
 namespace paxtor::tools {
 
 namespace {
 
 net::channel nameless_output_file() {
-  for (const char* folder : std::array<const char*, 3>{std::getenv("TMPDIR"), "/var/tmp", "/tmp"}) {
-    if (folder == nullptr)
-      continue;
-    auto path = std::string{folder} + "/paxtor-output-XXXXXX";
-    if (net::channel file{::mkostemp(path.data(), O_CLOEXEC)}; file.fd() >= 0) {
-      ::unlink(path.c_str());
-      return file;
-    }
-  }
-  return {};
+  const auto directory = temporary_directory();
+  if (!directory)
+    return {};
+  auto path = *directory + "/paxtor-output-XXXXXX";
+  net::channel file{::mkostemp(path.data(), O_CLOEXEC)};
+  if (file.fd() >= 0)
+    ::unlink(path.c_str());
+  return file;
 }
 
 /// The buffer of `std::cout` while it lives.

@@ -9,17 +9,19 @@
 #include "libpaxtor/storage/durable/sqlite_cell_store.hpp"
 #include "tools/cli/deferred_signals.hpp"
 #include "tools/cli/exit_status.hpp"
+#include "tools/state/temporary_directory.hpp"
 
 namespace paxtor::tools {
 
 std::shared_ptr<registry::cell_store> make_scratch_store() {
   const deferred_signals until_nameless;
-  std::error_code error;
-  auto path = (std::filesystem::temp_directory_path(error) / "paxtor-backup-XXXXXX").string();
-  if (error || ::mkdtemp(path.data()) == nullptr)
+  const auto parent = temporary_directory();
+  auto path = parent.value_or("") + "/paxtor-backup-XXXXXX";
+  if (!parent || ::mkdtemp(path.data()) == nullptr)
     throw failure{"cannot make a temporary directory: set TMPDIR", exit_unavailable};
-  const auto remove_directory = [&error](const std::string* made) {
-    std::filesystem::remove_all(*made, error);
+  const auto remove_directory = [](const std::string* made) {
+    std::error_code ignored;
+    std::filesystem::remove_all(*made, ignored);
   };
   const std::unique_ptr<std::string, decltype(remove_directory)> removed_on_return{
     &path, remove_directory};
