@@ -55,7 +55,7 @@ class KubernetesTest(NetworkTest):
         shutil.copy(MANIFESTS / "secrets.sh", self.work)
         self.run_step(2)
         self.store_secrets()
-        self.operator = self.start(("Pod", "operator"), "operator")
+        self.operator = self.start(("StatefulSet", "operator"), "operator-0")
 
     def run_step(self, number: int) -> str:
         """Runs a step of the manual, with a kubectl that only prints the objects that it gets."""

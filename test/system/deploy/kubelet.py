@@ -38,7 +38,7 @@ class Pod:
     def __init__(self, network: Network, storage: Path, owner: tuple[str, str], name: str) -> None:
         self.network, self.name = network, name
         self.owner = OBJECTS[owner]
-        self.spec = self.owner["spec"].get("template", self.owner)["spec"]
+        self.spec = self.owner["spec"]["template"]["spec"]
         (self.settings,) = self.spec["containers"]
         self.machine = Machine(network)
         secrets = {volume["name"]: volume["secret"]["secretName"] for volume in self.spec["volumes"]}

@@ -14,6 +14,9 @@ class ManifestTest(unittest.TestCase):
         budget = OBJECTS["PodDisruptionBudget", "paxtor"]["spec"]
         self.assertEqual((budget["maxUnavailable"], budget["selector"]), (1, VOTERS["selector"]))
 
+    def test_the_sample_leaves_its_size_to_an_autoscaler(self) -> None:
+        self.assertNotIn("replicas", OBJECTS["Deployment", "tickets"]["spec"])
+
     def test_a_voter_requests_the_memory_that_the_default_quota_needs_below_level_2(self) -> None:
         page = (ROOT / "docs/operate/upgrade-notes.md").read_text()
         self.assertIn("in memory, and needs up to ten times the quota", page)

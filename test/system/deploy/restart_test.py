@@ -1,4 +1,4 @@
-"""Runs voters.yaml and restart.sh on Kubernetes' own API server and controller manager.
+"""Runs the manifests and restart.sh on Kubernetes' own API server and controller manager.
 
 Usage: restart_test.py [TEST...]   with etcd, kube-apiserver, kube-controller-manager and kubectl in PATH.
 There is no node, so the tests say when a pod is ready.
@@ -7,6 +7,7 @@ There is no node, so the tests say when a pod is ready.
 import contextlib
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -14,7 +15,7 @@ import unittest
 from pathlib import Path
 
 import yaml
-from kubelet import MANIFESTS
+from kubelet import MANIFESTS, ROOT
 from network import isolate, run
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "compat"))
@@ -54,11 +55,15 @@ def start_control_plane(cleanup: contextlib.ExitStack, folder: Path) -> None:
           " --service-cluster-ip-range 10.0.0.0/24 --disable-admission-plugins ServiceAccount")
     wait_until("the API server answers", lambda: succeeds("create", "namespace", "paxtor"))
     serve("kube-controller-manager --kubeconfig config --secure-port 0 --leader-elect=false"
-          " --controllers statefulset,disruption")
+          " --controllers statefulset,deployment,replicaset,disruption")
 
 
-def uids() -> dict[str, str]:
-    pods = json.loads(kubectl("get", "pods", "-o", "json"))["items"]
+def selector(application: str) -> str:
+    return f"--selector=app.kubernetes.io/name={application}"
+
+
+def uids(application: str = "paxtor") -> dict[str, str]:
+    pods = json.loads(kubectl("get", "pods", selector(application), "-o", "json"))["items"]
     return {pod["metadata"]["name"]: pod["metadata"]["uid"] for pod in pods}
 
 
@@ -68,8 +73,8 @@ def set_ready(pod: str, ready: bool = True) -> None:
                                                  json.dumps(status)))
 
 
-def await_status(kind: str, field: str, value: object) -> None:
-    kubectl("wait", f"{kind}/paxtor", f"--for=jsonpath={{.status.{field}}}={value}", f"--timeout={PATIENCE}s")
+def await_status(kind: str, field: str, value: object, name: str = "paxtor") -> None:
+    kubectl("wait", f"{kind}/{name}", f"--for=jsonpath={{.status.{field}}}={value}", f"--timeout={PATIENCE}s")
 
 
 class RestartTest(unittest.TestCase):
@@ -105,7 +110,7 @@ class RestartTest(unittest.TestCase):
             self.assertEqual(self.replaced(), sorted(order[:done]))
             set_ready(pod)
         self.assertEqual(script.wait(PATIENCE), 0)
-        self.assertEqual(kubectl("get", "pods", "-o", "jsonpath={..image}"), "next next next")
+        self.assertEqual(kubectl("get", "pods", selector("paxtor"), "-o", "jsonpath={..image}"), "next next next")
 
     def test_the_script_ends_at_a_voter_that_does_not_come_back(self) -> None:
         script = self.restart(3)
@@ -129,6 +134,70 @@ class RestartTest(unittest.TestCase):
         self.assertIn('"partition":0', kubectl(*strategy))
         kubectl("apply", "-f", "-", text=MANIFEST)
         self.assertEqual(kubectl(*strategy), '{"type":"OnDelete"}')
+
+
+class ApplicationTest(unittest.TestCase):
+    """Nothing is cleaned up, so each test gives the sample another name."""
+
+    def sample(self, name: str) -> str:
+        return (MANIFESTS / "tickets.yaml").read_text().replace("name: tickets", f"name: {name}")
+
+    def replicas(self, name: str) -> int:
+        return int(kubectl("get", f"deployment/{name}", "-o", "jsonpath={.spec.replicas}"))
+
+    def place(self, application: str, count: int, node: str) -> list[str]:
+        """Does the scheduler's work, and returns the pods."""
+        kubectl("apply", "-f", "-", text=json.dumps({"apiVersion": "v1", "kind": "Node", "metadata": {"name": node}}))
+        wait_until(f"{application} has its pods", lambda: len(uids(application)) == count)
+        pods = list(uids(application))
+        for pod in pods:
+            binding = {"apiVersion": "v1", "kind": "Binding", "metadata": {"name": pod}, "target": {"name": node}}
+            kubectl("create", "--raw", f"/api/v1/namespaces/paxtor/pods/{pod}/binding", "-f", "-",
+                    text=json.dumps(binding))
+        return pods
+
+    def drain(self, node: str) -> str:
+        """Without a kubelet no pod ends. A dry run has each eviction judged, and does not wait for that."""
+        return kubectl("drain", node, "--dry-run=server", f"--timeout={PATIENCE}s")
+
+    def test_a_deploy_keeps_the_number_of_pods(self) -> None:
+        kubectl("apply", "-f", "-", text=self.sample("scaled"))
+        kubectl("scale", "deployment/scaled", "--replicas=8")
+        kubectl("apply", "-f", "-", text=self.sample("scaled").replace("/tickets:", "/next:"))
+        self.assertEqual(self.replicas("scaled"), 8)
+
+    def test_the_manuals_commands_remove_replicas_and_keep_the_pods(self) -> None:
+        sample = self.sample("tickets")
+        deployment, budget = yaml.safe_load_all(sample.replace("/tickets:", "/old:"))
+        deployment["spec"]["replicas"] = 2
+        del budget["spec"]["unhealthyPodEvictionPolicy"]
+        kubectl("apply", "-f", "-", text=yaml.safe_dump_all([deployment, budget]))
+        kubectl("scale", "deployment/tickets", "--replicas=8")
+        careless = kubectl("apply", "--dry-run=server", "-f", "-", "-o", "jsonpath={..spec.replicas}", text=sample)
+        self.assertEqual(careless, "1")
+        page = (ROOT / "docs/operate/kubernetes.md").read_text()
+        script = re.search(r"### Remove replicas.*?```sh\n(.*?)```", page, re.DOTALL)[1]
+        subprocess.run(["bash", "-ec", script], cwd=MANIFESTS, stdout=subprocess.DEVNULL, check=True)
+        self.assertEqual(self.replicas("tickets"), 8)
+        self.assertIn("/tickets:", kubectl("get", "deployment/tickets", "-o", "jsonpath={..image}"))
+        self.assertEqual(kubectl("get", "pdb/tickets", "-o", "jsonpath={..unhealthyPodEvictionPolicy}"), "AlwaysAllow")
+
+    def test_unready_pods_do_not_block_a_drain(self) -> None:
+        kubectl("apply", "-f", "-", text=self.sample("unready"))
+        kubectl("scale", "deployment/unready", "--replicas=3")
+        pods = self.place("unready", 3, "worker")
+        for pod in pods:
+            set_ready(pod, False)
+        await_status("pdb", "expectedPods", 3, "unready")
+        said = self.drain("worker")
+        self.assertEqual([pod for pod in pods if pod not in said], [])
+
+    def test_the_operators_pod_does_not_block_a_drain(self) -> None:
+        kubectl("apply", "-f", str(MANIFESTS / "operator.yaml"))
+        self.assertEqual(self.place("paxtor-operator", 1, "office"), ["operator-0"])
+        set_ready("operator-0")
+        kubectl("rollout", "status", "statefulset/operator", f"--timeout={PATIENCE}s")
+        self.assertIn("operator-0", self.drain("office"))
 
 
 if __name__ == "__main__":

@@ -3,7 +3,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata: {name: tickets, namespace: paxtor}
 spec:
-  replicas: 2
+  # No `replicas`: each `kubectl apply` would undo what an autoscaler or `kubectl scale` has set.
   strategy: # A new host is ready before an old one drains.
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
   selector:
@@ -12,7 +12,7 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: tickets}
     spec:
-      terminationGracePeriodSeconds: 30 # at least 5 s more than PAXTOR_DRAIN_ON_SIGTERM
+      terminationGracePeriodSeconds: 30 # at least 5 s more than PAXTOR_DRAIN_ON_SIGTERM and any preStop sleep
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -67,5 +67,7 @@ kind: PodDisruptionBudget
 metadata: {name: tickets, namespace: paxtor}
 spec:
   maxUnavailable: 1
+  # No pod is ready while the voters have no majority, and that must not block `kubectl drain`.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {app.kubernetes.io/name: tickets}

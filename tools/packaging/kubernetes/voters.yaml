@@ -26,6 +26,8 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: paxtor, namespace: paxtor}
 spec:
+  # An unready voter can be evicted while the other two are ready. Otherwise it stays: with a stalled disk, for
+  # example, it still helps to renew all leases.
   maxUnavailable: 1
   selector:
     matchLabels: {app.kubernetes.io/name: paxtor}
