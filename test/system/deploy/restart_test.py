@@ -8,6 +8,7 @@ import contextlib
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -91,7 +92,7 @@ class RestartTest(unittest.TestCase):
         return [pod for pod in VOTERS if now.get(pod) != self.before[pod]]
 
     def restart(self, patience: int) -> subprocess.Popen[str]:
-        return start(self.cleanup, [str(MANIFESTS / "restart.sh"), str(patience)], stderr=subprocess.STDOUT)
+        return start(self.cleanup, [str(MANIFESTS / "restart.sh"), str(patience), "0"], stderr=subprocess.STDOUT)
 
     def test_a_rollout_stops_no_voter(self) -> None:
         set_ready("paxtor-0", False)
@@ -111,6 +112,16 @@ class RestartTest(unittest.TestCase):
             set_ready(pod)
         self.assertEqual(script.wait(PATIENCE), 0)
         self.assertEqual(kubectl("get", "pods", selector("paxtor"), "-o", "jsonpath={..image}"), "next next next")
+
+    def test_the_script_outwaits_the_cache_of_coredns_after_each_voter(self) -> None:
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        # It ends the script at its first long wait.
+        (folder / "sleep").write_text(f'#!/bin/sh\n[ "$1" -le 30 ] || exit 42\nexec {shutil.which("sleep")} "$1"\n')
+        (folder / "sleep").chmod(0o755)
+        script = start(self.cleanup, ["env", f"PATH={folder}:{os.environ['PATH']}", str(MANIFESTS / "restart.sh")])
+        wait_until("paxtor-0 is replaced", self.replaced)
+        set_ready("paxtor-0")
+        self.assertEqual((script.wait(PATIENCE), self.replaced()), (42, ["paxtor-0"]))
 
     def test_the_script_ends_at_a_voter_that_does_not_come_back(self) -> None:
         script = self.restart(3)

@@ -1,12 +1,15 @@
 #!/usr/bin/env bash
 # Restarts the voters one at a time, each with the StatefulSet's current template. It evicts them, so the disruption
 # budget keeps it from stopping a second voter while one is down.
-# Usage: restart.sh [SECONDS]   how long to wait for each eviction, and for each new pod (default: 300)
+# Usage: restart.sh [SECONDS [PAUSE]]
+#   SECONDS  how long to wait for each eviction, and for each new pod (default: 300)
+#   PAUSE    seconds to wait after each voter, until no DNS cache has its old address (default: 35)
 set -euo pipefail
 namespace=paxtor
 patience=${1:-300}
-if [ $# -gt 1 ] || [[ ! $patience =~ ^[1-9][0-9]{0,8}$ ]]; then
-  sed -n '2,4s/^# //p' "$0" >&2
+pause=${2:-35}
+if [ $# -gt 2 ] || [[ ! $patience =~ ^[1-9][0-9]{0,8}$ || ! $pause =~ ^[0-9]{1,9}$ ]]; then
+  sed -n '2,6s/^# //p' "$0" >&2
   exit 64
 fi
 
@@ -61,5 +64,8 @@ for pod in $pods; do
   uid=$(get pod "$pod" -o 'jsonpath={.metadata.uid}')
   await "$pod cannot be evicted" evict "$pod"
   await "the new $pod is not ready" is_replaced "$pod" "$uid"
+  # Nodes before 0.9.0 find a voter only by its name, and so does a node that starts.
+  echo "Waiting $pause s for the name of $pod to resolve everywhere"
+  sleep "$pause"
 done
 echo "All voters have restarted."
