@@ -98,6 +98,7 @@ bool connector::listen(const endpoint& where, std::atomic<std::uint16_t>& port, 
   if (socket.fd() < 0)
     return false;
   port = got;
+  bound_to_ = to_string(local_address(socket.fd()));
   if (where.port != 0)
     warn_of_port(where.port);
   // A task must be copyable.
@@ -124,12 +125,16 @@ void connector::start_dialer(const call& wanted, const std::function<void(dial_r
     dialers_.erase(place);
     done(std::move(result));
   });
-  look_up_apart(wanted.where, [made = &made, tasks = loop_.tasks(),
+  look_up_apart(wanted.where, [made = &made, tasks = loop_.tasks(), resolved = wanted.resolved,
                                first = wanted.first_address](addresses found) {
     if (auto& all = found.all; !all.empty())
       std::ranges::rotate(all, all.begin() + static_cast<std::ptrdiff_t>(first % all.size()));
     // The resolver may answer after `stop`: then the queue drops the task.
-    tasks->post([made, found] { made->start(found); });
+    tasks->post([made, found, resolved] {
+      if (resolved)
+        resolved(found);
+      made->start(found);
+    });
   });
 }
 

@@ -43,6 +43,8 @@ public:
   /// Binds and listens, now. False with `why`. `port` is set before anybody is accepted.
   [[nodiscard]] bool listen(const endpoint& where, std::atomic<std::uint16_t>& port,
                             std::string& why);
+  /// The listener's IP address and port. REQUIRES: this thread has called `listen`.
+  [[nodiscard]] const std::string& bound_to() const { return bound_to_; }
 
   struct call {
     endpoint where;
@@ -52,6 +54,8 @@ public:
     std::chrono::milliseconds timeout{0};
     /// Which of the host's addresses is tried first, modulo their number.
     std::size_t first_address = 0;
+    /// If set, it gets the addresses that the look-up has found, on the connector's thread.
+    std::function<void(const addresses&)> resolved{};
   };
 
   /// Calls `done` once, on the connector's thread, unless it is stopped before. Nothing else waits
@@ -81,6 +85,7 @@ private:
   std::unique_ptr<certificates> tls_;
   events events_;
   std::atomic<bool> guardians_ = false;
+  std::string bound_to_;
 
   event_loop loop_;
   std::optional<listener> listener_;

@@ -25,6 +25,11 @@ using wired_atom = detail::atom<"pxWired">;
 using unwired_atom = detail::atom<"pxUnwired">;
 using dial_failed_atom = detail::atom<"pxNoDial">;
 using reached_self_atom = detail::atom<"pxSelf">;
+/// The addresses that a look-up of a voter's name has found.
+using resolved_atom = detail::atom<"pxResolved">;
+/// The outcomes of a call to a hint's address.
+using hint_dialed_atom = detail::atom<"pxHintUp">;
+using hint_failed_atom = detail::atom<"pxHintDown">;
 using turned_away_atom = detail::atom<"pxTurned">;
 using listening_atom = detail::atom<"pxListen">;
 using wake_atom = detail::atom<"pxWake">;
@@ -160,7 +165,10 @@ bool hub_actor::keeps_wire(paxtor::node_id peer) const {
 }
 
 void hub_actor::dial_wire(paxtor::node_id node, std::uint64_t ticket, const endpoint& where) {
-  const connector::call wanted{where, users_preamble, ticket, options_.dial_timeout};
+  connector::call wanted{where, users_preamble, ticket, options_.dial_timeout};
+  if (const auto known = links_.find(node); known != links_.end() && known->second.is_hinted)
+    if (const auto linked_at = parse_endpoint(known->second.by->remote_end()))
+      wanted.where = *linked_at;
   connector_->dial(wanted, [this, me = address(), node](dial_result result) {
     wires_->set_calling(node, false);
     if (result.socket.fd() < 0)
@@ -175,8 +183,15 @@ void hub_actor::dial_wire(paxtor::node_id node, std::uint64_t ticket, const endp
 void hub_actor::try_target(std::uint64_t id, target& one) {
   one.state = phase::dialing;
   one.link = nullptr;
-  const connector::call wanted{one.address, node_preamble, join_.self().node.value,
-                               options_.dial_timeout, one.first_address};
+  connector::call wanted{one.address, node_preamble, join_.self().node.value, options_.dial_timeout,
+                         one.first_address};
+  if (!one.name.empty())
+    wanted.resolved = [me = address(), name = one.name](const addresses& found) {
+      std::set<std::string> texts;
+      for (const auto& each : found.all)
+        texts.insert(to_string(each));
+      post_to(me, resolved_atom::value, name, std::move(texts));
+    };
   connector_->dial(wanted, [this, me = address(), id](dial_result result) {
     if (result.socket.fd() >= 0)
       post_to(me, dialed_atom::value, id,
@@ -185,6 +200,21 @@ void hub_actor::try_target(std::uint64_t id, target& one) {
       post_to(me, reached_self_atom::value, id);
     else
       post_to(me, dial_failed_atom::value, id, std::move(result.why));
+  });
+}
+
+void hub_actor::try_hint(const session::hint_call& call) {
+  const auto where = parse_endpoint(call.address);
+  if (!where)
+    return hints_.call_ended(join_now(), call.id, session::hint_outcome::wrong_node);
+  const connector::call wanted{*where, node_preamble, join_.self().node.value,
+                               options_.dial_timeout};
+  connector_->dial(wanted, [this, me = address(), id = call.id](dial_result result) {
+    if (result.socket.fd() >= 0)
+      post_to(me, hint_dialed_atom::value, id,
+              connector_->watch(std::make_shared<connection>(std::move(result.socket), 0)));
+    else
+      post_to(me, hint_failed_atom::value, id, result.reached_self);
   });
 }
 
@@ -198,7 +228,8 @@ bool hub_actor::takes_from_afar(const caf::mailbox_element& what) const {
 bool hub_actor::open_port(const endpoint& where, std::string& why) {
   if (!connector_->listen(where, port_, why))
     return false;
-  caf::anon_send(caf::actor{this}, listening_atom::value, to_string(endpoint{where.host, port_}));
+  caf::anon_send(caf::actor{this}, listening_atom::value, to_string(endpoint{where.host, port_}),
+                 connector_->bound_to());
   return true;
 }
 
@@ -283,7 +314,20 @@ caf::behavior hub_actor::make_behavior() {
       turned_away_.log(level::warn, "a connection was turned away",
                        {{"node", join_.self().node_name}, {"why", why}});
     },
-    [this](listening_atom, const std::string& where) { on_listening(where); },
+    [this](resolved_atom, const std::string& name, std::set<std::string>& found) {
+      hints_.resolved(name, std::move(found));
+      follow_joining();
+    },
+    [this](hint_dialed_atom, std::uint64_t id, const connection_ptr& by) {
+      on_hint_dialed(id, by);
+    },
+    [this](hint_failed_atom, std::uint64_t id, bool reached_self) {
+      using enum session::hint_outcome;
+      hints_.call_ended(join_now(), id, reached_self ? wrong_node : no_answer);
+    },
+    [this](listening_atom, const std::string& where, const std::string& bound_to) {
+      on_listening(where, bound_to);
+    },
     [this](link_to_atom, std::uint64_t node, const std::string& text) {
       return link_to(paxtor::node_id{node}, text);
     },
@@ -339,6 +383,8 @@ void hub_actor::tick() {
       retry(one, to_string(one.address) + " does not answer a hello");
     }
   }
+  for (const auto& call : hints_.take_calls(join_now(), join_.self()))
+    try_hint(call);
   arm();
 }
 
@@ -363,6 +409,9 @@ void hub_actor::look_at_links(clock::time_point now) {
   for (const auto& [who, until] : ungreeted_)
     if (now >= until)
       who->cut("it did not say hello in time");
+  for (const auto& [who, call] : hinted_calls_)
+    if (now >= call.until)
+      who->cut("it does not answer a hello");
 }
 
 void hub_actor::arm() {
@@ -394,6 +443,7 @@ void hub_actor::stop() {
   ending_.clear();
   ungreeted_.clear();
   targets_.clear();
+  hinted_calls_.clear();
   peers_->clear();
   end();
 }
@@ -407,6 +457,7 @@ void hub_actor::on_exit() {
   ending_.clear();
   ungreeted_.clear();
   targets_.clear();
+  hinted_calls_.clear();
   broker_ = nullptr;
   options_.boxes = {};
   options_.listener = nullptr;

@@ -19,6 +19,7 @@
 #include <paxtor/message_type.hpp>
 
 #include "libpaxtor/base/random.hpp"
+#include "libpaxtor/session/join/address_hints.hpp"
 #include "libpaxtor/session/join/joining.hpp"
 #include "net/caf/runtime/own_actor.hpp"
 #include "net/links/connector.hpp"
@@ -85,6 +86,14 @@ private:
     session::hello_frame hello;
     connection_ptr by;
     clock::time_point since;
+    /// A hint has led to the peer, so its name may not.
+    bool is_hinted = false;
+  };
+
+  /// A call to a hint's address, from its handshake until the answer to the hello.
+  struct hinted_call {
+    std::uint64_t id = 0;
+    clock::time_point until;
   };
 
   /// The other side has ended its link. Its users' messages may still be on their way: link_down is
@@ -106,12 +115,12 @@ private:
               const session::link_refusal& refusal);
   void tell_refused(const std::string& what);
   [[nodiscard]] session::hello_frame with_secret(session::hello_frame hello) const;
-  void greet(const connection_ptr& whom);
+  void greet(const connection_ptr& whom, voter_id meant_for = {});
   /// It has said hello, or has gone. False: it was no stranger.
   bool forget_stranger(const connection_ptr& whom);
   void greet_all();
   [[nodiscard]] session::connection_use use_of(const connection_ptr& which) const;
-  void on_listening(const std::string& where);
+  void on_listening(const std::string& where, const std::string& bound_to);
   void publish_self();
   /// Whether the other side's certificate has the name that it says; else it is told, and cut.
   [[nodiscard]] bool is_certified(const connection_ptr& from, const session::hello_frame& hello);
@@ -132,7 +141,7 @@ private:
   /// Moves what `joining` owns out of the options.
   [[nodiscard]] static session::join_setup take_join_setup(hub_options& options);
   [[nodiscard]] static time_point join_now();
-  /// Reports the state of the calls, and returns when `joining` needs the next tick.
+  /// Reports the state of the calls, and returns when `joining` or the hints need the next tick.
   [[nodiscard]] clock::time_point join_due();
   void report_calls();
   void report_revocations();
@@ -158,8 +167,22 @@ private:
   void retry_soon(target& one);
   [[nodiscard]] clock::duration jitter(std::chrono::milliseconds base);
 
+  // -- driving session::address_hints (hub_hints.cpp) ---------------------------------------------
+  [[nodiscard]] static session::address_kind kind_of(const std::string& address);
+  /// The hints for a hello on this connection.
+  [[nodiscard]] std::vector<session::address_hint> hints_for(connection& whom) const;
+  /// Learns from a hello that has made a link, or has come on one.
+  void take_hints(connection& from, const session::hello_frame& hello,
+                  const std::vector<session::address_hint>& hints);
+  void on_hint_dialed(std::uint64_t id, const connection_ptr& by);
+  /// Whether a hint has led this node or the sender astray: then the connection is cut.
+  [[nodiscard]] bool is_misled(const connection_ptr& from, const session::hello_frame& hello);
+  /// Does nothing unless it is a hinted call.
+  void end_hinted_call(const connection_ptr& which, session::hint_outcome outcome);
+
   // -- hub_actor.cpp ------------------------------------------------------------------------------
   void try_target(std::uint64_t id, target& one);
+  void try_hint(const session::hint_call& call);
   /// Makes a connection for users' messages.
   void dial_wire(paxtor::node_id node, std::uint64_t ticket, const endpoint& where);
   /// On the connector's thread.
@@ -172,6 +195,7 @@ private:
   std::shared_ptr<peer_table> peers_;
   hub_options options_;
   session::joining join_;
+  session::address_hints hints_{kind_of};
   logger log_;
   caf::actor broker_;
   std::shared_ptr<wire_table> wires_ = std::make_shared<wire_table>();
@@ -183,9 +207,12 @@ private:
   std::unique_ptr<connector> connector_;
   generator random_;
   std::atomic<std::uint16_t> port_ = 0;
+  /// The listener's IP address, which may be a wildcard, and its port.
+  std::optional<endpoint> bound_to_;
 
   std::map<std::uint64_t, target> targets_;
   std::uint64_t last_target_ = 0;
+  std::map<connection_ptr, hinted_call> hinted_calls_;
   std::map<paxtor::node_id, link> links_;
   std::map<paxtor::node_id, ending> ending_;
   /// Accepted connections that have not said hello, and until when they may take.

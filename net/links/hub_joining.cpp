@@ -34,6 +34,7 @@ void hub_actor::report_calls() {
     if (!goal.name.empty())
       calls[goal.name] = {!goal.last_problem.empty(),
                           goal.state == phase::linked ? goal.node : paxtor::node_id{}};
+  hints_.calls_are(calls);
   join_.calls_are(std::move(calls));
 }
 
@@ -44,7 +45,9 @@ void hub_actor::report_revocations() {
 
 hub_actor::clock::time_point hub_actor::join_due() {
   report_calls();
-  const auto due = join_.next_wake(join_now());
+  auto due = join_.next_wake(join_now());
+  if (const auto hinted = hints_.next_wake(join_.self()); hinted && (!due || *hinted < *due))
+    due = hinted;
   return due ? clock::time_point{due->time_since_epoch()} : clock::time_point::max();
 }
 

@@ -37,13 +37,18 @@ void hub_actor::publish_self() {
   peers_->set_self(with_secret(join_.self()), std::move(boxes));
 }
 
-void hub_actor::on_listening(const std::string& where) {
+void hub_actor::on_listening(const std::string& where, const std::string& bound_to) {
+  if (const auto bound = parse_endpoint(bound_to))
+    bound_to_ = *bound;
   auto reached_at = join_.self().endpoint;
   if (const auto advertised = parse_endpoint(reached_at); !advertised)
     reached_at = where;
   else if (advertised->port == 0)
     reached_at = to_string(endpoint{advertised->host, port_});
   join_.listening(join_now(), reached_at);
+  // The first calls may have left without this node's own hint.
+  if (hints_.needs_hints(join_.self()))
+    greet_all();
   follow_joining();
 }
 
@@ -52,8 +57,10 @@ void hub_actor::tell(const caf::message& event) {
     send(options_.listener, event);
 }
 
-void hub_actor::greet(const connection_ptr& whom) {
-  const auto hello = join_.greeting();
+void hub_actor::greet(const connection_ptr& whom, voter_id meant_for) {
+  auto hello = join_.greeting();
+  hello.hints = hints_for(*whom);
+  hello.meant_for = meant_for;
   whom->send(mailbox::hub,
              session::encode_frame(is_readers_link(*whom) ? hello : with_secret(hello)));
 }
@@ -80,9 +87,13 @@ session::connection_use hub_actor::use_of(const connection_ptr& which) const {
 }
 
 void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello) {
-  if (stopped_ || !is_certified(from, hello))
+  const bool is_hinted = hinted_calls_.contains(from);
+  if (stopped_ || is_misled(from, hello) || !is_certified(from, hello))
     return;
   session::drop_voter_claims(hello);
+  // Only the hub needs these, so they make no changed hello for the node's actors.
+  const auto hints = std::exchange(hello.hints, {});
+  hello.meant_for = {};
   if (const auto before = links_.find(hello.node);
       hello.node_name.size() > registry::max_text_bytes
       || hello.cluster_name.size() > registry::max_text_bytes
@@ -166,6 +177,11 @@ void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello)
   from->prioritize(session::is_urgent, session::reads_pieces(hello));
   adopt(from, hello);
   from->admit(hello.node, hello.voter);
+  if (is_hinted) {
+    links_.at(hello.node).is_hinted = true;
+    log_.info("found a voter by a hint", {{"with", hello.node_name}, {"at", from->remote_end()}});
+  }
+  take_hints(*from, hello, hints);
 }
 
 session::hello_origin hub_actor::origin_of(const connection_ptr& from,
@@ -254,6 +270,7 @@ void hub_actor::adopt(const connection_ptr& by, const session::hello_frame& hell
     users_->spare(hello, clock::now());
   if (fresh)
     one.since = clock::now();
+  one.is_hinted = one.is_hinted && !is_new_connection;
   one.by = by;
   one.hello = hello;
   const auto& name = hello.node_name;
@@ -280,6 +297,7 @@ void hub_actor::drop_link(paxtor::node_id node, const std::string& why, link_end
   const auto gone = std::move(i->second);
   links_.erase(i);
   join_.unlinked(node);
+  hints_.unlinked(join_now(), node);
   peers_->unlinked(node);
   gone.by->cut(why);
   log_.info("a link is down", {{"with", gone.hello.node_name}, {"why", why}});
@@ -360,6 +378,7 @@ void hub_actor::on_frame(const connection_ptr& from, const std::string& bytes) {
         one.backoff = options_.reconnect_max;
         retry(one, no->why);
       }
+    end_hinted_call(from, session::hint_outcome::wrong_node);
     // Also one that no target waits for any more.
     from->cut(no->why);
   } else if (!from->admitted().valid()) {
@@ -383,6 +402,7 @@ void hub_actor::on_frame(const connection_ptr& from, const std::string& bytes) {
 
 void hub_actor::on_closed(const connection_ptr& which, const std::string& why) {
   (void)forget_stranger(which);
+  end_hinted_call(which, session::hint_outcome::no_answer);
   for (auto& [id, one] : targets_)
     if (one.link == which && one.state == phase::greeting)
       retry(one,

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "net/transport/endpoint.hpp"
+
 namespace paxtor::net {
 
 namespace {
@@ -22,6 +24,16 @@ connection::connection(channel socket, std::uint64_t peer, std::size_t most,
       heard_at_(clock::now().time_since_epoch()),
       reader_(most),
       socket_(std::move(socket)) {}
+
+std::string connection::local_end() {
+  std::lock_guard guard{mutex_};
+  return to_string(local_address(socket_.fd()));
+}
+
+std::string connection::remote_end() {
+  std::lock_guard guard{mutex_};
+  return to_string(remote_address(socket_.fd()));
+}
 
 void connection::prioritize(urgency_test is_urgent, bool in_pieces) {
   std::lock_guard guard{mutex_};

@@ -65,6 +65,10 @@ public:
     return certificate_ ? certificate_->recheck(current) : std::string{};
   }
 
+  /// This side's and the other side's IP address and port. Empty: the connection is closed.
+  [[nodiscard]] std::string local_end();
+  [[nodiscard]] std::string remote_end();
+
   using urgency_test = bool (*)(std::string_view frame);
   /// F7: from now on, urgent frames overtake those that wait. `in_pieces`: the other side reads
   /// pieces, so they also overtake a long frame that has begun to leave.

@@ -159,6 +159,10 @@ bool stays_on_loopback(const endpoint& where) {
   });
 }
 
+bool is_numeric(const std::string& host) {
+  return address_in(host).has_value();
+}
+
 bool is_unspecified(const std::string& host) {
   const auto bytes = address_in(host);
   return bytes
@@ -197,6 +201,20 @@ socket_address local_address(int fd) {
   socket_address result;
   ::getsockname(fd, result.get(), &result.size);
   return result;
+}
+
+socket_address remote_address(int fd) {
+  socket_address result;
+  ::getpeername(fd, result.get(), &result.size);
+  return result;
+}
+
+std::string to_string(const socket_address& address) {
+  auto host = address.host();
+  if (constexpr std::string_view mapped = "::ffff:";
+      host.starts_with(mapped) && host.find('.') != std::string::npos)
+    host.erase(0, mapped.size());
+  return host.empty() ? host : to_string(endpoint{host, address.port()});
 }
 
 addresses look_up(const endpoint& where, int flags) {

@@ -37,6 +37,9 @@ struct endpoint {
 /// resolvers ask the network for it. Blocks for that look-up.
 [[nodiscard]] bool stays_on_loopback(const endpoint& where);
 
+/// Whether the host is an IP address, and no name.
+[[nodiscard]] bool is_numeric(const std::string& host);
+
 /// An address that one can listen at, but not connect to: 0.0.0.0, ::, or 0.
 [[nodiscard]] bool is_unspecified(const std::string& host);
 
@@ -61,6 +64,12 @@ struct socket_address {
 
 /// This side's address of a socket.
 [[nodiscard]] socket_address local_address(int fd);
+/// The other side's.
+[[nodiscard]] socket_address remote_address(int fd);
+
+/// As for an endpoint. An IPv4 address has the same text on a socket of either family. Empty if it
+/// is no address.
+[[nodiscard]] std::string to_string(const socket_address& address);
 
 /// What a host name stands for.
 struct addresses {

@@ -107,6 +107,7 @@ void drop_voter_claims(hello_frame& hello) {
   hello.outdated = {};
   hello.warnings = {};
   hello.member_secret = {};
+  hello.hints = {};
 }
 
 } // namespace paxtor::session

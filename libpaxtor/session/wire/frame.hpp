@@ -23,6 +23,16 @@
 
 namespace paxtor::session {
 
+/// L9: a voter that advertises a host name may be found at this address.
+struct address_hint {
+  std::string name;
+  voter_id voter;
+  std::string address; ///< IP address and port
+
+  bool operator==(const address_hint&) const = default;
+  void fields(auto& archive) { archive(name, voter, address); }
+};
+
 /// First on every link, both ways, and the same in all versions but for new fields at the end: who
 /// meets a build that is too old or too new can still say so. judge_hello says which
 /// fields must agree.
@@ -59,6 +69,10 @@ struct hello_frame {
   std::string member_secret{};
   /// R20: the sender's host reads requests for passages and reports of overflows, as since 0.7.0.
   bool opens_passages = false;
+  /// L9, from a voter: where it is, and the voters that it is linked with.
+  std::vector<address_hint> hints{};
+  /// L9: the sender follows a hint, and wants a link only with this voter.
+  voter_id meant_for{};
   [[nodiscard]] const voters_now& latest_voters() const {
     return stored.newer_than(voters) ? stored : voters;
   }
@@ -70,7 +84,7 @@ struct hello_frame {
     archive(cluster_name, cluster, node, node_name, voter, endpoint, ttl_us, initial_voters,
             versions, voters, openings, caf_version, stored, listed, outdated, warnings,
             revoked_count, revoked_digest, newest_level, level, member_secret,
-            unless_default{opens_passages});
+            unless_default{opens_passages}, unless_default{hints}, unless_default{meant_for});
   }
 };
 

@@ -130,6 +130,30 @@ class KubernetesTest(NetworkTest):
         self.assertEqual((holder.communicate(timeout=PATIENCE)[0], holder.returncode), ("", 0))
         self.assertEqual(set(self.network.names.asked), set(self.network.names.records))
 
+    def test_a_rolling_update_costs_no_lock_while_the_names_keep_their_old_addresses(self) -> None:
+        self.start_voters()
+        holder = self.enterContext(self.operator.exec("paxtor", "lock", "k", "--", "sh", "-c", "echo held; exec cat"))
+        self.assertEqual(holder.stdout.readline(), "held\n")
+        token = self.ask("why", "k")["holder"]["token"]
+        for name in VOTERS[:2]:
+            self.assertEqual(self.voters[name].delete(), 0)
+            if name == VOTERS[1]:  # With a blank store it must find a majority to choose its cluster.
+                shutil.rmtree(self.work / f"data-{name}")
+            self.wait_ready(self.start_voter(name))
+        # A new client needs a majority too, and only one name leads to a voter.
+        self.assertEqual(self.ask("why", "k")["holder"]["token"], token)
+        waiter = self.enterContext(self.operator.exec("paxtor", "lock", "k", "--", "echo", "granted"))
+        self.addCleanup(waiter.kill)  # After a failure it would wait for the holder for ever.
+        self.wait("the waiter is queued", lambda: self.ask("why", "k")["waiting_count"])
+        self.assertEqual(self.voters[VOTERS[2]].delete(), 0)
+        # Now no name does, and the release and the grant need both new pods.
+        self.assertEqual((holder.communicate(timeout=PATIENCE)[0], holder.returncode), ("", 0))
+        self.assertIn("granted\n", waiter.communicate(timeout=PATIENCE)[0])
+        # The last voter waits for DNS, and one name is enough.
+        last = self.start_voter(VOTERS[2])
+        self.voters[VOTERS[0]].publish()
+        self.wait_ready(last)
+
     def test_entries_outlive_the_loss_of_all_pods_and_then_of_one_volume(self) -> None:
         self.start_voters()
         self.paxtor("put", "bucket", "k", "42")
