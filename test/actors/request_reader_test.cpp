@@ -61,9 +61,16 @@ TEST_CASE("request reader: nothing follows a GET, HTTP/1.0 or 'Connection: close
     CHECK(events_of(last + call_with("Content-Length: 1", "7")) == "[]");
 }
 
-TEST_CASE("request reader: an empty line behind a call begins no request") {
+TEST_CASE("request reader: line ends between calls are ignored, and those in a body are not") {
+  const auto call = call_with("Content-Length: 2", "\n1");
+  for (const std::string ends : {"\n", "\r\n", "\n\n", "\r\n\r\n"})
+    CHECK(events_of(std::string{ends}.append(call).append(ends).append(call).append(ends))
+          == "[\n1][\n1]");
+}
+
+TEST_CASE("request reader: line ends behind a call begin no request") {
   request_reader reader;
-  for (std::string_view bytes : {"\r", "\n", "P"}) {
+  for (std::string_view bytes : {"\n", "\r", "\n", "\r\n", "P"}) {
     CHECK_FALSE(reader.has_begun());
     CHECK(reader.read(bytes) == request_reader::event::none);
   }

@@ -251,9 +251,6 @@ bool collect_head(std::string& head, std::string_view received) {
 
 request_head read_head(std::string_view bytes) {
   const bool is_complete = bytes.ends_with(head_end);
-  // RFC 9112, 2.2: some clients send an empty line first.
-  if (bytes.starts_with("\r\n"))
-    bytes.remove_prefix(2);
   auto result = read_lines(bytes, is_complete);
   result.parsed.head_only = bytes.starts_with("HEAD ");
   result.parsed.is_call = bytes.starts_with("POST ");

@@ -1,5 +1,6 @@
 #include "actors/http/server/request_reader.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "libpaxtor/base/canary.hpp"
@@ -7,7 +8,10 @@
 namespace paxtor::http {
 
 auto request_reader::read(std::string_view& received) -> event {
-  const auto bytes = std::exchange(received, {});
+  auto bytes = std::exchange(received, {});
+  // RFC 9112, 2.2. Scripts end a body with a line end that 'Content-Length' does not count.
+  if (!has_begun())
+    bytes.remove_prefix(std::min(bytes.find_first_not_of("\r\n"), bytes.size()));
   if (const auto before = text_.size(); next_ == part::head && collect_head(text_, bytes)) {
     received = bytes.substr(text_.size() - before);
     head_ = read_head(text_);

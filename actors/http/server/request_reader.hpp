@@ -38,8 +38,8 @@ public:
   /// Ends the request that has begun, and all reading. Returns what is known of the request.
   [[nodiscard]] request refuse();
 
-  /// An empty line before a request does not count: some clients send one after each body.
-  [[nodiscard]] bool has_begun() const { return !std::string_view{"\r\n"}.starts_with(text_); }
+  /// Line ends before a request do not count.
+  [[nodiscard]] bool has_begun() const { return !text_.empty(); }
   [[nodiscard]] std::size_t body_bytes() const { return head_.parsed.body.size(); }
   /// Tells a late client how to complete its request.
   [[nodiscard]] const char* advice() const;

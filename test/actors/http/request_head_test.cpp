@@ -105,16 +105,6 @@ TEST_CASE("request head: a URL as the target names the host, whatever the header
   CHECK(status_of(get("", "http://localhost/")) == 400);
 }
 
-TEST_CASE("request head: an empty line before the request is ignored") {
-  std::string bytes;
-  CHECK_FALSE(paxtor::http::collect_head(bytes, "\r\n"));
-  REQUIRE(paxtor::http::collect_head(bytes, "HEAD /a HTTP/1.0\r\n\r\n"));
-  const auto head = read_head(bytes);
-  CHECK(head.status == 0);
-  CHECK(head.parsed.path == "/a");
-  CHECK(head.parsed.head_only);
-}
-
 TEST_CASE("request head: what nobody can answer is refused, and says what to do") {
   const std::string host = "Host: localhost\r\n";
   CHECK(status_of(get(host)) == 0);
