@@ -180,6 +180,18 @@ TEST_CASE("state repair: a rounded number is found wherever it moves, and an exa
   CHECK(verdict("1", "1.79e+18", {true, ".limit = " + even}) == "exact");
   CHECK(verdict("1.2345678901234568e+18", "1234567890123456800", {true}) == "exact");
 
+  // Ids that are texts are deleted, replaced and added beside a tool that rounds numbers.
+  const auto id_text = '"' + id + '"';
+  const auto even_text = '"' + even + '"';
+  CHECK(verdict(id_text + "," + even_text, even_text, {true}) == "exact");
+  CHECK(verdict(id_text + "," + even, even, {true}) == "exact");
+  CHECK(verdict(id_text, even_text, {true, "--arg id " + even}) == "exact");
+  CHECK(verdict(id_text, even_text, {true}) == "doubtful");
+  CHECK(verdict("1", even_text, {true}) == "doubtful");
+  // Such an id becomes a number, or the filter makes one from a number in its arguments.
+  CHECK(verdict(id_text, even) == "rounded");
+  CHECK(verdict("1", even_text, {true, id + " | tostring"}) == "rounded");
+
   CHECK(tools::has_rounded_probe(R"({"rounding_probe": 1111111111111111200})"));
   CHECK(tools::has_rounded_probe(R"({"rounding_probe":1.11111111111111e+18})"));
   CHECK_FALSE(tools::has_rounded_probe(R"({"rounding_probe":1111111111111111111})"));

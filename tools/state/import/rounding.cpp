@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <cmath>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <utility>
@@ -58,7 +59,7 @@ void for_each_large_number(std::string_view text, bool searches_strings, Visitor
       // In a string, 2e17 is more likely a piece of a hash.
       if (at != probe && token.is_large()
           && (!in_string || token.is_integer() || token.text.find('+') != std::string_view::npos))
-        visit(token);
+        visit(token, in_string);
       at += token.text.size() - 1;
     }
   }
@@ -75,6 +76,8 @@ struct close_numbers {
   struct uses {
     std::size_t before = 0;
     std::size_t after = 0;
+    /// The uses outside of strings after the filter, minus those before it.
+    std::ptrdiff_t gained_as_number = 0;
     bool is_typed = false;
   };
 
@@ -83,19 +86,28 @@ struct close_numbers {
       by_text, [](const auto& number) { return number.second.after < number.second.before; });
     const auto typed =
       std::ranges::find_if(by_text, [](const auto& number) { return number.second.is_typed; });
+    const bool has_lost_number = std::ranges::any_of(by_text, [](const auto& number) {
+      return number.second.after < number.second.before && number.second.gained_as_number < 0;
+    });
+    std::optional<rounded_number> found;
     for (const auto& [text, count] : by_text) {
       if (count.after == 0 || !looks_like_double(text, value))
         continue;
-      if (lost != by_text.end() && lost->first != text
+      // No tool rounds a string. So ids that were texts, and still are, may come and go.
+      const bool is_number = has_lost_number || count.gained_as_number > 0;
+      if (lost != by_text.end() && lost->first != text && is_number
           && (count.after > count.before || tool_rounds))
         return rounded_number{lost->first + " to " + text, true};
       if (count.before > 0 || count.is_typed || was_float)
         continue;
       // An exact tool may count on from an id that it keeps.
-      return rounded_number{(typed != by_text.end() ? typed->first : "a number") + " to " + text,
-                            tool_rounds};
+      const bool is_near_typed = typed != by_text.end();
+      found = {(is_near_typed ? typed->first : "a number") + " to " + text,
+               tool_rounds && (is_number || is_near_typed)};
+      if (found->is_likely)
+        break;
     }
-    return std::nullopt;
+    return found;
   }
 
   std::map<std::string, uses> by_text;
@@ -118,18 +130,25 @@ bool has_rounded_probe(std::string_view text) {
 std::optional<rounded_number> find_rounded(std::string_view before, std::string_view after,
                                            const rounding_clues& clues) {
   std::map<double, close_numbers> numbers;
-  for_each_large_number(before, clues.searches_strings, [&](const number_token& token) {
-    if (token.is_integer())
-      ++numbers[token.value].by_text[token.canonical()].before;
-    else
+  const auto uses_of = [&numbers](const number_token& token) -> close_numbers::uses& {
+    return numbers[token.value].by_text[token.canonical()];
+  };
+  for_each_large_number(before, clues.searches_strings, [&](const auto& token, bool in_string) {
+    if (!token.is_integer()) {
       numbers[token.value].was_float = true;
+      return;
+    }
+    auto& count = uses_of(token);
+    ++count.before;
+    count.gained_as_number -= in_string ? 0 : 1;
   });
-  for_each_large_number(after, clues.searches_strings, [&](const number_token& token) {
-    ++numbers[token.value].by_text[token.canonical()].after;
+  for_each_large_number(after, clues.searches_strings, [&](const auto& token, bool in_string) {
+    auto& count = uses_of(token);
+    ++count.after;
+    count.gained_as_number += in_string ? 0 : 1;
   });
-  for_each_large_number(clues.typed, true, [&](const number_token& token) {
-    numbers[token.value].by_text[token.canonical()].is_typed = true;
-  });
+  for_each_large_number(clues.typed, true,
+                        [&](const auto& token, bool) { uses_of(token).is_typed = true; });
   std::optional<rounded_number> found;
   for (const auto& [value, close] : numbers) {
     if (auto rounded = close.find_rounded(value, clues.tool_rounds))

@@ -3,7 +3,7 @@
 /// \file
 /// Notices integers of 54 to 64 bits that have passed through a double, as in `jq` 1.6 and
 /// JavaScript. It compares texts, so a number may move anywhere: to another field, a row's key or a
-/// string. These functions are pure.
+/// string. Digits that stay in strings are never likely to be rounded. These functions are pure.
 
 #include <optional>
 #include <string>
