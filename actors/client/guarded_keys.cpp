@@ -8,6 +8,18 @@
 
 namespace paxtor::actors {
 
+namespace {
+
+/// It ends between two characters, because a line of JSON must be UTF-8.
+std::string_view shown_part(std::string_view key) {
+  std::size_t size = 200;
+  while (size < key.size() && (static_cast<unsigned char>(key[size]) & 0xc0U) == 0x80U)
+    --size;
+  return key.substr(0, size);
+}
+
+} // namespace
+
 void guarded_keys::add_lock(local_actor_id owner, const term& key) {
   const std::lock_guard guard{mutex_};
   locks_.emplace(owner, printable_json(key.text()));
@@ -29,7 +41,6 @@ void guarded_keys::remove_singleton(const term& key, token grant) {
 }
 
 std::size_t guarded_keys::write(std::span<char> buffer) const noexcept {
-  constexpr std::size_t max_shown_bytes = 200;
   const std::unique_lock guard{mutex_, std::try_to_lock};
   if (!guard)
     return 0;
@@ -42,7 +53,7 @@ std::size_t guarded_keys::write(std::span<char> buffer) const noexcept {
     for (auto next = keys.begin(); next != keys.end() && named < max_named; ++next) {
       append(named++ == 0 ? "; keys: " : ", ");
       append(kind);
-      append(std::string_view{next->second}.substr(0, max_shown_bytes));
+      append(shown_part(next->second));
     }
   };
   append_keys("lock ", locks_);

@@ -16,6 +16,7 @@
 
 #include "actors/common/boot_clock.hpp"
 #include "libpaxtor/base/canary.hpp"
+#include "net/telemetry/log.hpp"
 #include "net/transport/descriptors.hpp"
 #include "net/transport/quiet_thread.hpp"
 
@@ -142,7 +143,8 @@ void watchdog::outlive() noexcept {
 }
 
 void watchdog::bite(std::int64_t late_ns) noexcept {
-  std::array<char, 3072> line{};
+  constexpr std::size_t max_bytes = 3072;
+  std::array<char, max_bytes> line{};
   const auto size = std::snprintf(
     line.data(), line.size(),
     "paxtor watchdog: node=%.200s owners=%llu late_us=%lld: the lease has expired, but lock owners "
@@ -155,8 +157,9 @@ void watchdog::bite(std::int64_t late_ns) noexcept {
   if (size > 0) {
     auto bytes = std::min(static_cast<std::size_t>(size), line.size() - 1);
     bytes += keys_.write({line.data() + bytes, line.size() - 1 - bytes});
-    line[bytes++] = '\n';
-    [[maybe_unused]] const auto n = ::write(STDERR_FILENO, line.data(), bytes);
+    std::array<char, (2 * max_bytes) + 128> buffer{};
+    const auto formatted = net::format_last_line({line.data(), bytes}, buffer);
+    [[maybe_unused]] const auto n = ::write(STDERR_FILENO, formatted.data(), formatted.size());
   }
   ::_exit(watchdog_exit_status);
 }

@@ -76,8 +76,12 @@ std::atomic<spdlog::logger*> stderr_logger{nullptr};
 std::atomic<log_format> chosen_log_format{log_format::text};
 std::atomic<queue*> lines{nullptr};
 
+bool writes_json_to_stderr() {
+  return chosen_log_format == log_format::json;
+}
+
 bool logs_json() {
-  return chosen_log_format == log_format::json && target == stderr_logger;
+  return writes_json_to_stderr() && target == stderr_logger;
 }
 
 void write_to_stderr(std::string_view text) {
@@ -97,15 +101,24 @@ void append_log_member(std::string& members, std::string key, std::string_view v
   members += ",\"" + key + "\":" + printable_json(json_text(std::string{value}));
 }
 
-std::string json_log_line(spdlog::log_clock::time_point when, level how, std::string_view members) {
-  const auto seconds = std::chrono::floor<std::chrono::seconds>(when);
-  const auto parts = spdlog::details::os::gmtime(spdlog::log_clock::to_time_t(seconds));
-  std::array<char, 32> date{};
-  std::strftime(date.data(), date.size(), "%Y-%m-%dT%H:%M:%S", &parts);
-  const auto thousandths = std::to_string(1000 + (when - seconds) / std::chrono::milliseconds{1});
+/// The beginning of a line in JSON, up to its level. It takes no lock, as `gmtime` would.
+std::array<char, 96> json_log_head(spdlog::log_clock::time_point when, level how) noexcept {
+  const auto day = std::chrono::floor<std::chrono::days>(when);
+  const std::chrono::year_month_day date{day};
+  const std::chrono::hh_mm_ss time{std::chrono::floor<std::chrono::milliseconds>(when - day)};
   const auto name = spdlog::level::to_string_view(spdlog_level(how));
-  return std::string{R"({"time":")"} + date.data() + "." + thousandths.substr(1) + R"(Z","level":")"
-         + std::string{name.data(), name.size()} + "\"" + std::string{members} + "}\n";
+  std::array<char, 96> head{};
+  (void)std::snprintf(
+    head.data(), head.size(), R"({"time":"%04d-%02u-%02uT%02d:%02d:%02d.%03dZ","level":"%.*s")",
+    static_cast<int>(date.year()), static_cast<unsigned>(date.month()),
+    static_cast<unsigned>(date.day()), static_cast<int>(time.hours().count()),
+    static_cast<int>(time.minutes().count()), static_cast<int>(time.seconds().count()),
+    static_cast<int>(time.subseconds().count()), static_cast<int>(name.size()), name.data());
+  return head;
+}
+
+std::string json_log_line(spdlog::log_clock::time_point when, level how, std::string_view members) {
+  return json_log_head(when, how).data() + std::string{members} + "}\n";
 }
 
 queue& the_queue() {
@@ -322,7 +335,7 @@ void write_line(level how, std::string_view what, const std::string* node,
   flush_log(last_patience);
   std::string as_json;
   try {
-    if (logs_json()) {
+    if (writes_json_to_stderr()) {
       append_log_member(as_json, "message", words.substr(0, words.find_last_not_of('\n') + 1));
       words = as_json = json_log_line(spdlog::log_clock::now(), level::error, as_json);
     }
@@ -360,6 +373,32 @@ void set_level(level least) {
   auto to = make_or_get();
   to->set_level(spdlog_level(least));
   use(std::move(to));
+  static std::atomic<bool> has_warned{false};
+  if (writes_json_to_stderr() && !logs_json() && log_wants(level::warn)
+      && !has_warned.exchange(true))
+    log(level::warn, "log_format is json, but the log is text, because the program has registered "
+                     "its own spdlog logger 'paxtor': format JSON in that logger, or remove it");
+}
+
+std::string_view format_last_line(std::string_view message, std::span<char> buffer) noexcept {
+  std::size_t size = 0;
+  const auto append = [&](std::string_view text) {
+    size += text.copy(buffer.data() + size, buffer.size() - size);
+  };
+  if (writes_json_to_stderr()) {
+    append(json_log_head(spdlog::log_clock::now(), level::error).data());
+    append(R"(,"message":")");
+    for (const char& byte : message) {
+      if (byte == '"' || byte == '\\')
+        append("\\");
+      append({&byte, 1});
+    }
+    append("\"}");
+  } else {
+    append(message);
+  }
+  append("\n");
+  return {buffer.data(), size};
 }
 
 bool flush_log(std::chrono::milliseconds patience) noexcept {

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <exception>
 #include <initializer_list>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -23,7 +24,7 @@ enum class level : std::uint8_t { trace, debug, info, warn, error, off };
 [[nodiscard]] bool parse_level(std::string_view text, level& out);
 
 /// `json`: each line is one object with the members time, level, message, and its facts as texts.
-/// A logger that the program has registered always gets text.
+/// A logger that the program has registered always gets text, and a warning that says so.
 enum class log_format : std::uint8_t { text, json };
 
 /// For all nodes of this process.
@@ -90,6 +91,12 @@ private:
 
 /// Waits until all lines so far are written, at most for `patience`. False: some are not.
 bool flush_log(std::chrono::milliseconds patience) noexcept;
+
+/// Makes an error line for stderr in the chosen format, with neither a lock nor an allocation.
+/// REQUIRES: `message` is UTF-8 without control characters. `buffer` has room for twice its size,
+/// and 128 more bytes.
+[[nodiscard]] std::string_view format_last_line(std::string_view message,
+                                                std::span<char> buffer) noexcept;
 
 /// The exit status of `die`: the watchdog's, for it is the same kind of end.
 inline constexpr int died_exit_status = 70;

@@ -15,9 +15,12 @@
 #include <nlohmann/json.hpp>
 #include <poll.h>
 #include <pthread.h>
+#include <spdlog/sinks/stdout_sinks.h>
+#include <spdlog/spdlog.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "actors/client/watchdog.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "net/telemetry/log.hpp"
@@ -174,6 +177,48 @@ TEST_CASE("a log in JSON has one object on each line, whatever it quotes, up to 
   CHECK(lines[0] == nlohmann::json::parse(R"({"level": "warning", "message": "a \"stranger\"",
     "node": "x", "says": "\u001b[2J\n,\"port\":\ufffd", "port": "7", "node_": "y"})"));
   CHECK(lines[2].at("message") == "paxtor: a role: it is over; stopping this process");
+}
+
+TEST_CASE("a log in JSON includes the watchdog's last line, also with a key that is cut") {
+  const auto let_lease_expire = [](int) {
+    net::set_format(net::log_format::json);
+    std::string key = "\"";
+    while (key.size() < 300)
+      key += "\u20ac";
+    actors::watchdog dog{"x"};
+    dog.keys().add_lock({}, term::from_canonical(R"("a\\b")"));
+    dog.keys().add_singleton(term::from_canonical(key + '"'), {});
+    dog.update({}, 2);
+    std::this_thread::sleep_for(patience);
+  };
+  std::string all;
+  // On a busy machine, the watchdog may end the process before it has written.
+  for (int tries = 0; tries < 10 && all.empty(); ++tries)
+    all = child{let_lease_expire}.read_all();
+  INFO(all);
+  const auto line = nlohmann::json::parse(all);
+  CHECK(begins_with_now(line.value("time", "")));
+  CHECK(line.at("level") == "error");
+  const std::string message = line.at("message");
+  CHECK(message.starts_with("paxtor watchdog: node=x owners=2 "));
+  CHECK(count(message, R"(keys: lock "a\\b", singleton ")") == 1);
+  CHECK(message.ends_with("\u20ac"));
+}
+
+TEST_CASE("a program's own logger is told once that it gets no JSON") {
+  child writer{[](int) {
+    spdlog::drop("paxtor");
+    spdlog::stderr_logger_mt("paxtor")->set_pattern("own: %v");
+    net::set_format(net::log_format::json);
+    net::set_level(net::level::warn);
+    net::set_level(net::level::warn);
+    net::logger{"x"}.warn("linked");
+    net::flush_log(patience);
+  }};
+  const auto all = writer.read_all();
+  INFO(all);
+  CHECK(count(all, "own: log_format is json, but the log is text") == 1);
+  CHECK(all.ends_with("own: linked node=x\n"));
 }
 
 TEST_CASE("a time in JSON has three digits of milliseconds, also early in a second") {
