@@ -189,6 +189,13 @@ caf::expected<cluster> join(caf::actor_system& sys, const node_options& options)
   if (!plan)
     return plan.error();
   auto node = home->join(*plan);
+  if (!node && plan->may_change_name && code_of(node.error()) == errc::name_taken) {
+    auto renamed = options;
+    renamed.name = actors::with_random_suffix(plan->options.name);
+    net::logger{plan->options.name}.warn("the generated name is taken, so this node takes another",
+                                         {{"name", renamed.name}});
+    return join(sys, renamed);
+  }
   if (!node)
     return std::move(node.error());
   return cluster{std::move(*node)};

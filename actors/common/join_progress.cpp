@@ -121,9 +121,16 @@ bool join_progress::refused(caf::error why) {
   return !joined_;
 }
 
+void join_progress::yield_name() {
+  std::lock_guard guard{mutex_};
+  yields_name_ = true;
+}
+
 bool join_progress::name_taken(std::string detail, std::chrono::milliseconds free_within) {
   std::lock_guard guard{mutex_};
   name_free_within_ = free_within;
+  if (yields_name_ && !joined_ && free_within.count() == 0)
+    refused_ = make_error(errc::name_taken, detail);
   changed_.notify_all();
   return std::exchange(taken_, std::move(detail)) != taken_;
 }

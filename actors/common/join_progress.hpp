@@ -26,6 +26,8 @@ public:
   /// The join fails at once if more than half of these voters have another ttl. A voter does not
   /// call this: it waits, because the others may be about to restart with its ttl.
   void require_ttl_of(std::vector<std::string> voters);
+  /// S10: the join fails as soon as the holder of this node's name is known to be running.
+  void yield_name();
   /// The last attempt to link with this voter failed. True if the log should say so now: the ttls
   /// differ, and this node goes on waiting; or it has joined, and a certificate is refused since.
   bool no_link(const std::string& voter, std::string why);
@@ -97,6 +99,7 @@ private:
   std::string hindrance_;
   std::string replaced_;
   std::string io_stalled_;
+  bool yields_name_ = false;
   bool formed_ = false;
   bool joined_ = false;
   bool left_ = false;

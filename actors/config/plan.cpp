@@ -1,7 +1,10 @@
 #include "actors/config/plan.hpp"
 
 #include <algorithm>
+#include <array>
+#include <cstdio>
 #include <filesystem>
+#include <random>
 #include <system_error>
 #include <utility>
 
@@ -333,14 +336,24 @@ std::string loopback_warning(const plan& node) {
          + ", or correct the name's line in /etc/hosts";
 }
 
+std::string with_random_suffix(const std::string& name) {
+  std::array<char, 10> suffix{};
+  (void)std::snprintf(suffix.data(), suffix.size(), "-%08x", std::random_device{}());
+  return name + suffix.data();
+}
+
 caf::expected<plan> make_plan(const node_options& options) {
   plan result;
   result.options = options;
   // A data directory belongs to one node, which is known by its name.
   if (result.options.name.empty())
     result.options.name = data_dir::owner_of(options.data_dir);
-  if (result.options.name.empty())
-    result.options.name = default_name();
+  if (result.options.name.empty()) {
+    // A directory keeps the first name for good, so that one must be unique from the start.
+    result.may_change_name = options.data_dir.empty();
+    result.options.name =
+      result.may_change_name ? default_name() : with_random_suffix(default_name());
+  }
   constexpr step steps[] = {check_each,      expand_alone,   check_voters, check_standby,
                             check_addresses, check_times,    check_tls,    check_guardian,
                             check_owner,     check_founding, check_rights};

@@ -33,6 +33,9 @@ struct plan {
   };
 
   node_options options;
+  /// The name is HOST-PID, and nothing depends on it. If another running node has it, `join` takes
+  /// `with_random_suffix` of it.
+  bool may_change_name = false;
   /// It is one of the initial voters.
   bool is_voter = false;
   /// It has no vote yet, and wants the log; or its data directory has a store.
@@ -93,6 +96,9 @@ load_revocations(const node_options& options);
 /// Warns of a node that listens on a host name which this machine maps to loopback, as Debian does
 /// with its own name. Empty: all is well. Blocks for the look-up.
 [[nodiscard]] std::string loopback_warning(const plan& node);
+
+/// Makes a generated name unique. Containers can share a host name, and have equal process ids.
+[[nodiscard]] std::string with_random_suffix(const std::string& name);
 
 /// ERRORS: invalid (which option, what to write), cannot_open (which file).
 [[nodiscard]] caf::expected<plan> make_plan(const node_options& options);

@@ -100,6 +100,8 @@ caf::expected<std::shared_ptr<node>> node::join(caf::actor_system& sys, const pl
     voters.push_back(one.name);
   if (!what.keeps_log())
     result->progress_->require_ttl_of(voters);
+  if (what.may_change_name)
+    result->progress_->yield_name();
   // A node that was never used has nothing that its guardian could free.
   const auto undo = [&result] {
     if (result->guardian_)

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "actors/config/plan.hpp"
+#include "test/actors/folder.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace config_test {
@@ -254,6 +255,28 @@ TEST_CASE("join gives up in time, says who did not answer, and leaves nothing be
   CHECK(eventually([&] { return sockets() <= files; }));
   // And the way is free for another try.
   CHECK(paxtor::join(sys, alone()));
+}
+
+TEST_CASE("nodes without a name all join, although their host name and process id are equal") {
+  nodes cluster{1};
+  auto options = cluster.client_options("");
+  // A node must not wait this long for the generated name.
+  options.join_timeout = 1h;
+  node first;
+  node second;
+  const auto name_after_join = [&options](node& unnamed) {
+    const auto joined = paxtor::join(*unnamed.sys, options);
+    REQUIRE_MESSAGE(static_cast<bool>(joined), paxtor::describe(joined.error()));
+    unnamed.api = *joined;
+    return unnamed.api.status().node;
+  };
+  const auto usual = name_after_join(first);
+  CHECK(usual.ends_with("-" + std::to_string(::getpid())));
+  CHECK(name_after_join(second).starts_with(usual + "-"));
+
+  const folder files;
+  options.data_dir = files.path;
+  CHECK(paxtor::actors::make_plan(options)->options.name.starts_with(usual + "-"));
 }
 
 TEST_CASE("a second node of the same name is refused, and taken once the first has left") {
