@@ -13,6 +13,7 @@
 #include <paxtor/error.hpp>
 
 #include "actors/client/call.hpp"
+#include "actors/node/held_locks.hpp"
 #include "actors/node/late_overflow.hpp"
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/text.hpp"
@@ -67,6 +68,9 @@ caf::error drain_node(node& leaver, std::chrono::milliseconds grace) {
     return std::chrono::ceil<std::chrono::milliseconds>(end - clock::now());
   };
   std::optional<drain_report> last;
+  auto locks = leaver.hosts_singletons()
+                 ? held_locks(leaver, leaver.name(), std::min(grace / 20, self_drain_patience))
+                 : "";
   while (true) {
     const auto agent = leaver.agent();
     if (!agent)
@@ -84,6 +88,11 @@ caf::error drain_node(node& leaver, std::chrono::milliseconds grace) {
     // An earlier drain of this node may have halted. This one begins anew, once.
     if (auto report = ask_to_drain(self, agent, leaver.name(), !last, patience))
       last = std::move(report);
+    if (last && last->singletons > 0 && !locks.empty())
+      net::logger{leaver.name()}.warn(
+        "locks do not move: a singleton's locks end when it moves, and the others when this node "
+        "leaves",
+        {{"keys", std::exchange(locks, {})}});
     if (last && last->drained && last->singletons == 0)
       return {};
     std::this_thread::sleep_for(std::min(time_left(), self_drain_interval));

@@ -156,6 +156,20 @@ TEST_CASE("drain_and_leave: messages that wait in the node's handles are deliver
   CHECK(wait<int>(self->request(sink(cluster[0]), patience, inc_atom::value, 0)).value == 2000);
 }
 
+TEST_CASE("drain_and_leave: a node whose singletons move names its first locks") {
+  nodes cluster{1};
+  auto& x = add_to_pool(cluster, "x");
+  const caf::scoped_actor self{*cluster[0].sys};
+  REQUIRE(wait<int>(self->request(pooled(cluster[0]), patience, inc_atom::value, 1)).ok());
+  add_to_pool(cluster, "y");
+  owner holder{x, {"a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k"}};
+  REQUIRE(holder.result().ok());
+  const auto log = logged_by([&] { CHECK_FALSE(x.api.drain_and_leave(patience)); });
+  INFO(log);
+  CHECK(log.find("locks do not move") != std::string::npos);
+  CHECK(log.find(R"(\"i\", \"j\", and more")") != std::string::npos);
+}
+
 TEST_CASE("drain_and_leave: it warns of a with_lock function that it cuts short") {
   nodes cluster{1, 30s};
   for (const bool is_cut : {true, false}) {

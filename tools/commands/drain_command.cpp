@@ -11,6 +11,7 @@
 #include <paxtor/admin.hpp>
 
 #include "actors/client/call.hpp"
+#include "actors/node/held_locks.hpp"
 #include "actors/node/late_overflow.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/session/singleton/host_output.hpp"
@@ -293,8 +294,20 @@ int fail_with(const drain_args& args, const drain_report& found, const std::stri
   return complain(why, status);
 }
 
+/// Call it before the first move. Even `--strict` only warns, because no work need be lost.
+void warn_of_locks(client& node, const std::string& drained, milliseconds patience) {
+  const auto locks = actors::held_locks(*detail::call_sender::node_of(node.api()), drained,
+                                        std::min(patience, milliseconds{5000}));
+  if (!locks.empty())
+    complain("warning: node " + drained + " holds locks, which do not move: " + locks
+               + ". A singleton's locks end when it moves, and the others when the node stops",
+             exit_ok);
+}
+
 int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
   const auto node = join_for_command(args.given, "drain");
+  if (!args.undo)
+    warn_of_locks(*node, args.node, patience);
   const auto deadline = clock::now() + patience;
   drain_history history{args.undo ? event_list{} : events_after(*node, {}, 1, patience)};
   drain_report before;
@@ -377,7 +390,8 @@ instance starts on another node. Two instances never run at once. One that takes
 host's move_timeout (30 s) is killed, and the drain reports its lost messages. A singleton that no
 other node can host keeps running (status 1, with its name on stderr). If one cannot be
 started on any other node, it starts here again, and the drain stops (status 1). Locks do not
-move: the node's own actors hold them, and they are released when the node leaves.
+move: a singleton's locks end when it moves, and the others when the node leaves. The drain
+names them in a warning, which does not change its status.
 
 Example, to restart a program that hosts singletons:
   paxtor drain --strict shop-1 && systemctl restart shop)");

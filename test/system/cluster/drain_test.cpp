@@ -158,6 +158,24 @@ TEST_CASE("drain: increments go on through it, and none is lost or refused") {
   CHECK(lives == 2);
 }
 
+TEST_CASE("drain: it names the locks that the node holds, and still succeeds") {
+  const three_nodes nodes;
+  const auto holder = nodes.client("holder");
+  const auto waiter = nodes.client("waiter");
+  holder->write_json({{"op", "hold"}, {"id", 1}, {"key", "licence"}});
+  REQUIRE(answer(*holder, 1, in_time).contains("token"));
+  waiter->write_json({{"op", "hold"}, {"id", 1}, {"key", "licence"}});
+  REQUIRE(eventually(in_time, [&] {
+    return nodes.run("why", {"licence", "--json"}).json()["waiting_count"] == 1;
+  }));
+  const auto drained = nodes.run("drain", {"holder", "--strict"});
+  CHECK(drained.status == 0);
+  CHECK_MESSAGE(contains(drained.err, R"(holds locks, which do not move: "licence".)"),
+                drained.err);
+  CHECK_FALSE(contains(nodes.run("drain", {"holder", "--undo"}).err, "licence"));
+  CHECK_FALSE(contains(nodes.run("drain", {"waiter"}).err, "licence"));
+}
+
 TEST_CASE("drain: what can go wrong is said") {
   three_hosts nodes;
   const auto unknown = nodes.run("drain", {"nobody"});
