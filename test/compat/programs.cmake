@@ -30,7 +30,7 @@ endfunction()
 
 paxtor_compat_program(paxtor-compat-tests api_19d7842_test.cpp api_a24e44a_test.cpp api_020fd0a6_test.cpp
                       api_783e3e0f_test.cpp api_5146cf55_test.cpp api_5a0aec43_test.cpp api_d251aed4_test.cpp
-                      api_66717acd_test.cpp $<TARGET_OBJECTS:paxtor-test-main>)
+                      api_66717acd_test.cpp api_3f38b85a_test.cpp $<TARGET_OBJECTS:paxtor-test-main>)
 target_link_libraries(paxtor-compat-tests PRIVATE doctest::doctest)
 target_compile_definitions(paxtor-compat-tests PRIVATE DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
 doctest_discover_tests(paxtor-compat-tests TEST_PREFIX "compat: "
@@ -102,7 +102,7 @@ foreach(file IN LISTS examples)
     # It serves until it is killed.
     target_link_libraries(${namespace} PRIVATE httplib::httplib)
     paxtor_compat_test("example ${name}" ${command_${hash}} --help)
-  elseif(name MATCHES "^(5a0aec43|d251aed4|66717acd)/counter$|/(invoice|service_caf1|auction_caf1)$")
+  elseif(name MATCHES "^(5a0aec43|d251aed4|66717acd|3f38b85a)/counter$|/(invoice|service_caf1|auction_caf1)$")
     # It runs until it is killed.
     paxtor_compat_test("example ${name}" ${command_${hash}} --help)
   elseif(name MATCHES "/(account|tickets|ticket_shop)$")
@@ -124,7 +124,7 @@ target_link_libraries(paxtor-released-examples PRIVATE httplib::httplib)
 
 if(PAXTOR_BUILD_TOOLS)
   # Each release's ticket shop takes up its orders in data/. That of 0.3.0 also offers the scenario's calls.
-  foreach(release IN ITEMS 783e3e0f 5146cf55 5a0aec43 d251aed4 66717acd)
+  foreach(release IN ITEMS 783e3e0f 5146cf55 5a0aec43 d251aed4 66717acd 3f38b85a)
     paxtor_example_hash(hash "${releases}/${release}/ticket_shop.cpp.txt" .txt)
     set(shop_${release} $<TARGET_FILE:${command_${hash}}>)
     target_compile_definitions(paxtor-cluster-tests PRIVATE PAXTOR_SHOP_${release}="${shop_${release}}")

@@ -14,6 +14,7 @@ import sqlite3
 import subprocess
 import tempfile
 from collections.abc import Iterator
+from http.client import HTTPConnection
 from pathlib import Path
 
 from processes import PATIENCE, free_port, request, start, wait_until
@@ -440,6 +441,22 @@ class Scenario:
         self.step("state get after an undo", "state", "get", "box")
         self.step("state get of a key that an undo has erased", "state", "get", "box2")
 
+    def archive_by_prefix(self) -> None:
+        """Needs the archive of `undo`."""
+        self.step("state archive --compare", "state", "archive", "past", "--compare", "--until-current")
+        period = ("--from", "past", "--since", "oldest", "--json")
+        self.step("state versions --prefix", "state", "versions", "--prefix", "box", *period)
+        self.step("state versions --type", "state", "versions", "--type", "durable-counter", *period)
+
+    def kept_connection(self) -> None:
+        """Needs the ticket shop."""
+        with contextlib.closing(HTTPConnection("127.0.0.1", self.http_port, PATIENCE)) as connection:
+            for subject in ("POST on a new connection", "POST on a kept connection"):
+                connection.request("POST", "/api/v1/call/order/o1/status", "", {"Content-Type": "application/json"})
+                response = connection.getresponse()
+                response.read()
+                self.note(subject, f"answers {response.status}", "closes" if response.will_close else "stays open")
+
     def slow_requests(self) -> None:
         """Needs the ticket shop, which takes more than its threshold of 1 ms to list so many seats."""
         lines = [HALL[0], *(HALL[1] | {"row": seat} for seat in range(2000))]
@@ -586,6 +603,9 @@ class Scenario:
         if self.since_0_7():
             self.undo()
             self.slow_requests()
+        if "paxtor state archive: takes --compare" in self.facts:
+            self.archive_by_prefix()
+            self.kept_connection()
         self.stop("lock, while it waits", waiter)
         self.stop("node", voter)
         self.note("lock, the cluster is lost", f"exits with {holder.wait(PATIENCE)}")
