@@ -40,12 +40,18 @@ level4=false
 if [[ $(paxtor state import --help) == *--restart* ]]; then level4=true; fi
 archives=false
 if [[ $(paxtor state export --help) == *--keys* ]]; then archives=true; fi
+level5=false
+if [[ $(paxtor node --help) == *--rebalance-after* ]]; then level5=true; fi
 
-for name in a b c; do
-  "$host" node --name $name --data-dir $name &
-  voters+=($!)
-done
-paxtor status --join-timeout 60s
+# start_voters [FLAG...]
+start_voters() {
+  voters=()
+  for name in a b c; do
+    "$host" node --name $name --data-dir $name "$@" &
+    voters+=($!)
+  done
+  paxtor status --join-timeout 60s
+}
 
 # ask KEY [FLAG...]: returns when a client without a guardian holds the lock, or waits for it.
 ask() {
@@ -171,6 +177,43 @@ leave_gauges() {
   kill_last gauges
 }
 
+# counter_host NODE CAPACITY: starts a host, which takes orders at the descriptor `orders`.
+counter_host() {
+  mkfifo "$1.in"
+  paxtor-bench demo-node --name "$1" --capacity "$2" --listen 127.0.0.1:0 --guardian off <"$1.in" >"$1.out" &
+  others+=($!)
+  exec {orders}>"$1.in"
+  until grep -q '"ready":true' "$1.out"; do sleep 0.1; done
+}
+
+# count_up NODE FIRST LAST: lets the latest host increment these durable counters.
+count_up() {
+  local number id
+  for number in $(seq "$2" "$3"); do
+    id=$((++last_id))
+    printf '{"op":"increment","id":%d,"name":"share/%d","durable":true}\n' "$id" "$number" >&"$orders"
+    until grep "\"id\":${id}[,}]" "$1.out" | grep -q '"value"'; do sleep 0.1; done
+  done
+}
+
+# Leaves 24 counters at 2. The leader has moved some of them between their saves, and has placed others by capacity.
+# A replay that chose other hosts would refuse their saves.
+leave_shares() {
+  local orders last_id=0
+  start_voters --rebalance-after 1s
+  counter_host small 100
+  count_up small 1 16
+  counter_host large 300
+  until [ "$(paxtor names share/ --node large --json | grep -c '"state":"running"')" -ge 11 ]; do sleep 0.1; done
+  count_up large 17 24
+  count_up large 1 24
+  kill_last large
+  kill_last small
+  # The other steps choose their hosts, so the voters go on without a rebalance.
+  kill "${voters[@]}"
+  wait "${voters[@]}" || true
+}
+
 # first_cursor KIND [FILTER...]: prints the cursor of the feed's first page that ends with this kind of line.
 first_cursor() {
   paxtor state follow --until-current "${@:2}" >pages
@@ -205,6 +248,8 @@ leave_archive() {
   paxtor state export --from past --at oldest --key opera --key sync >feed/undo.jsonl
 }
 
+if $level5; then leave_shares; fi
+start_voters
 paxtor lock finished -- true
 paxtor put kinds text '"text"'
 paxtor put kinds 42 1.5
@@ -215,6 +260,11 @@ paxtor put kinds 1 '"integer"'
 # To a24e44a this is the key 1 again.
 [ "$release" != 19d7842 ] || paxtor put kinds 1.0 '"float"'
 paxtor whereis apple --type counter
+if $level5; then
+  # The image remembers the host that an operator chose.
+  place counter apple a
+  place counter apple b
+fi
 ask plain --strict
 ask plain
 ask 3.0 --strict

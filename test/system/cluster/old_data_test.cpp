@@ -33,6 +33,7 @@ constexpr const char* handles_5a0aec43 = nullptr;
 constexpr const char* shop_d251aed4 = nullptr;
 constexpr const char* gauges_d251aed4 = nullptr;
 constexpr const char* shop_66717acd = nullptr;
+constexpr const char* shop_3f38b85a = nullptr;
 #else
 constexpr const char* shop_783e3e0f = PAXTOR_SHOP_783e3e0f;
 constexpr const char* shop_5146cf55 = PAXTOR_SHOP_5146cf55;
@@ -41,6 +42,7 @@ constexpr const char* handles_5a0aec43 = PAXTOR_STORED_HANDLES;
 constexpr const char* shop_d251aed4 = PAXTOR_SHOP_d251aed4;
 constexpr const char* gauges_d251aed4 = PAXTOR_STORED_GAUGES;
 constexpr const char* shop_66717acd = PAXTOR_SHOP_66717acd;
+constexpr const char* shop_3f38b85a = PAXTOR_SHOP_3f38b85a;
 #endif
 
 /// A release whose data has the orders of a ticket shop.
@@ -60,6 +62,7 @@ constexpr shop_release release_0_4{"5146cf55", 3, shop_5146cf55};
 constexpr shop_release release_0_5{"5a0aec43", 3, shop_5a0aec43, true, true};
 constexpr shop_release release_0_6{"d251aed4", 4, shop_d251aed4, true, true};
 constexpr shop_release release_0_7{"66717acd", 4, shop_66717acd, true, true, true};
+constexpr shop_release release_0_8{"3f38b85a", 5, shop_3f38b85a, true, true, true};
 
 /// The directories of the voters a, b and c, unpacked.
 class stored_cluster {
@@ -440,6 +443,18 @@ void check_stored_gauges(const kept_nodes& nodes) {
   CHECK(reading("gauge/held") == 21);
 }
 
+/// The counters of `leave_shares` in make.sh have both of their saves.
+void check_stored_shares(const kept_nodes& nodes) {
+  const auto exported = state(nodes, "export", {"share/"});
+  REQUIRE_MESSAGE(exported.status == 0, exported.err);
+  std::vector<int> counts;
+  std::istringstream lines{exported.out};
+  for (std::string line; std::getline(lines, line);)
+    if (const auto item = nlohmann::json::parse(line); item.contains("value"))
+      counts.push_back(item["value"].value("count", 0));
+  CHECK((counts == std::vector<int>(24, 2)));
+}
+
 std::string text_of(const std::string& file) {
   std::ifstream in{file};
   const std::string text{std::istreambuf_iterator<char>{in}, {}};
@@ -524,6 +539,8 @@ void check_shop_release(const kept_nodes& nodes, const shop_release& release) {
     check_stored_handles(nodes, true);
   if (release.level >= 4)
     check_stored_gauges(nodes);
+  if (release.level >= 5)
+    check_stored_shares(nodes);
 }
 
 /// `state_file`: the file that has the only copy of some saved state.
@@ -565,6 +582,24 @@ void open_shop_release(const shop_release& release, const std::string& kind,
     voter->kill_now();
     CHECK_FALSE(contains(voter->read_errors(100ms), "saved state aside"));
   }
+}
+
+void rebuild_from_archive(const shop_release& release) {
+  const stored_cluster stored{std::string{release.commit} + "-killed"};
+  REQUIRE(std::filesystem::file_size(stored.feed_file("past-wal")) > 0);
+  const kept_nodes nodes;
+  const auto latest = nodes.files.write("latest", read_archive(nodes.mark, stored, {"export"}));
+  const auto imported = state(nodes, "import", {latest});
+  REQUIRE_MESSAGE(imported.status == 0, imported.err);
+  check_saved_states(nodes);
+  check_orders_go_on(nodes, release);
+  check_stored_handles(nodes, false);
+
+  const auto undone =
+    state(nodes, "import", {stored.feed_file("undo.jsonl"), "--overwrite", "--restart"});
+  REQUIRE_MESSAGE(undone.status == 0, undone.err);
+  CHECK(state(nodes, "get", {"opera", "--json"}).json()["schema"] == 2);
+  CHECK(state(nodes, "get", {"sync"}).status == 1);
 }
 
 } // namespace
@@ -772,21 +807,38 @@ TEST_CASE("old data: an export of 66717acd") {
 }
 
 TEST_CASE("old data: an archive of 66717acd rebuilds a cluster and undoes changes") {
-  const stored_cluster stored{"66717acd-killed"};
-  REQUIRE(std::filesystem::file_size(stored.feed_file("past-wal")) > 0);
+  rebuild_from_archive(release_0_7);
+}
+
+TEST_CASE("old data: 3f38b85a without a snapshot") {
+  open_shop_release(release_0_8, "log");
+}
+
+TEST_CASE("old data: 3f38b85a with its state in state.db") {
+  open_shop_release(release_0_8, "snapshot", "state.db");
+}
+
+TEST_CASE("old data: 3f38b85a after kill -9 with its state in state.db-wal") {
+  open_shop_release(release_0_8, "killed", "state.db-wal");
+}
+
+TEST_CASE("old data: a backup of 3f38b85a") {
+  const stored_cluster restored{"3f38b85a", marked{}};
+  check_shop_release(kept_nodes{{}, "node", restored.directories()}, release_0_8);
+}
+
+TEST_CASE("old data: an export of 3f38b85a") {
   const kept_nodes nodes;
-  const auto latest = nodes.files.write("latest", read_archive(nodes.mark, stored, {"export"}));
-  const auto imported = state(nodes, "import", {latest});
+  const auto imported = state(nodes, "import", {PAXTOR_ROOT "/test/compat/data/3f38b85a.jsonl"});
   REQUIRE_MESSAGE(imported.status == 0, imported.err);
   check_saved_states(nodes);
-  check_orders_go_on(nodes, release_0_7);
+  check_orders_go_on(nodes, release_0_8);
   check_stored_handles(nodes, false);
+  check_stored_shares(nodes);
+}
 
-  const auto undone =
-    state(nodes, "import", {stored.feed_file("undo.jsonl"), "--overwrite", "--restart"});
-  REQUIRE_MESSAGE(undone.status == 0, undone.err);
-  CHECK(state(nodes, "get", {"opera", "--json"}).json()["schema"] == 2);
-  CHECK(state(nodes, "get", {"sync"}).status == 1);
+TEST_CASE("old data: an archive of 3f38b85a rebuilds a cluster and undoes changes") {
+  rebuild_from_archive(release_0_8);
 }
 
 TEST_CASE("old data: a backup of a migrated log restores the migrated state") {
