@@ -5,7 +5,7 @@ if(NOT PAXTOR_RELEASED_TESTS OR NOT EXISTS "${PAXTOR_RELEASED_TESTS}/test/actors
 endif()
 
 set(folder "${PAXTOR_RELEASED_TESTS}/test/actors")
-set(sources "${folder}/main.cpp" "${folder}/nodes.cpp")
+set(sources "${folder}/main.cpp" "${folder}/nodes.cpp" "${folder}/request_errors.cpp")
 file(GLOB candidates "${folder}/*_test.cpp")
 foreach(file IN LISTS candidates)
   file(STRINGS "${file}" public REGEX "^#include .(test/actors/nodes|paxtor/testing)[.]hpp")

@@ -4,7 +4,7 @@
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 build=$(realpath "${1:?usage: released_tests.sh BUILD}")
-release=66717acd
+release=3f38b85a
 
 # Without the release's product, so that the tests find only today's headers.
 folder=$build/released-tests-$release

@@ -44,7 +44,7 @@ test_release() {
 running=
 status=0
 trap wait EXIT
-read -ra releases <<<"${PAXTOR_UPGRADE_FROM:-66717acd d251aed4 5a0aec43 5146cf55 783e3e0f 020fd0a6 a24e44a}"
+read -ra releases <<<"${PAXTOR_UPGRADE_FROM:-3f38b85a 66717acd d251aed4 5a0aec43 5146cf55 783e3e0f 020fd0a6 a24e44a}"
 for release in "${releases[@]}"; do
   old=$root/build/release-$release
   build_release "$release" "$old"

@@ -516,4 +516,8 @@ TEST_CASE("release upgrade: from 66717acd" * doctest::skip()) {
   upgrade_with_state_on_disk("0.7.0", 4, true);
 }
 
+TEST_CASE("release upgrade: from 3f38b85a" * doctest::skip()) {
+  upgrade_with_state_on_disk("0.8.0", 5, true);
+}
+
 } // namespace release_upgrade_test
