@@ -103,8 +103,8 @@ caf::mailbox_element_ptr once_relay::make_post(caf::message request,
   return net::make_element(ctrl(), id_of_try(id), std::move(request));
 }
 
-void once_relay::ask(const caf::strong_actor_ptr& target, caf::message request, time_point deadline,
-                     std::function<void(caf::message)> done) {
+void once_relay::ask(const caf::strong_actor_ptr& target, caf::message request,
+                     session::call_deadline deadline, std::function<void(caf::message)> done) {
   std::unique_lock guard{mutex_};
   if (closed_) {
     guard.unlock();
@@ -137,14 +137,14 @@ void once_relay::take(caf::mailbox_element_ptr element, net::executor* context) 
     send_try(element->content().get_as<std::uint64_t>(1), context);
 }
 
-time_point once_relay::deadline_of(caf::message_id id) {
+session::call_deadline once_relay::deadline_of(caf::message_id id) {
   const std::lock_guard guard{mutex_};
   if ((id.integer_value() & post_id_mark) != 0) {
     const auto posted = posts_.find(id.request_id().integer_value() & ~net::call_id_mark);
-    return posted != posts_.end() ? posted->second.deadline : session::no_deadline;
+    return posted != posts_.end() ? posted->second.deadline : session::call_deadline{};
   }
   const auto open = calls_.find(id.integer_value() & call_number_mask);
-  return open != calls_.end() ? open->second.rules.deadline() : session::no_deadline;
+  return {open != calls_.end() ? open->second.rules.deadline() : session::no_deadline};
 }
 
 caf::actor_id once_relay::caller_of(caf::message_id id) {

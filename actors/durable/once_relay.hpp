@@ -55,11 +55,11 @@ public:
                                                    std::function<void(caf::message)> done);
   /// As `post`, for a caller that is no actor. The try has a deadline, and `done` is also called if
   /// the node leaves.
-  void ask(const caf::strong_actor_ptr& target, caf::message request, time_point deadline,
-           std::function<void(caf::message)> done);
+  void ask(const caf::strong_actor_ptr& target, caf::message request,
+           session::call_deadline deadline, std::function<void(caf::message)> done);
 
   void take(caf::mailbox_element_ptr element, net::executor* context) override;
-  [[nodiscard]] time_point deadline_of(caf::message_id id) override;
+  [[nodiscard]] session::call_deadline deadline_of(caf::message_id id) override;
   /// The actor that waits for the reply to this try. 0: none does, as for a `post`.
   [[nodiscard]] caf::actor_id caller_of(caf::message_id id);
 
@@ -87,7 +87,7 @@ private:
 
   struct open_post {
     std::function<void(caf::message)> done;
-    time_point deadline = session::no_deadline;
+    session::call_deadline deadline{};
     bool outlives_node = false;
   };
 

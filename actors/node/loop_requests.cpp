@@ -16,8 +16,8 @@ caf::error error_of_odd_reply(const caf::message& reply) {
                                             : caf::make_error(caf::sec::unexpected_response);
 }
 
-void loop_requests::send(const caf::actor& target, caf::message request, time_point deadline,
-                         reply_handler on_reply) {
+void loop_requests::send(const caf::actor& target, caf::message request,
+                         session::call_deadline deadline, reply_handler on_reply) {
   auto done = [tasks = tasks_, lifetime = std::weak_ptr{lifetime_},
                on_reply = std::move(on_reply)](caf::message reply) {
     tasks->post([lifetime, on_reply, reply = std::move(reply)] {
@@ -34,8 +34,8 @@ void loop_requests::send(const caf::actor& target, caf::message request, time_po
 }
 
 void loop_requests::send_to_agent(detail::call query, reply_handler on_reply) {
-  send(detail::call_sender::node_of(api_)->agent(), caf::make_message(std::move(query)),
-       session::no_deadline, std::move(on_reply));
+  send(detail::call_sender::node_of(api_)->agent(), caf::make_message(std::move(query)), {},
+       std::move(on_reply));
 }
 
 } // namespace paxtor::actors

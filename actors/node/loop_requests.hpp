@@ -13,7 +13,7 @@
 
 #include <paxtor/cluster.hpp>
 
-#include "libpaxtor/base/time.hpp"
+#include "net/caf/runtime/mailbox_limit.hpp"
 #include "net/transport/event_loop.hpp"
 
 namespace paxtor::actors {
@@ -31,9 +31,9 @@ public:
   loop_requests(const loop_requests&) = delete;
   loop_requests& operator=(const loop_requests&) = delete;
 
-  /// Sends a call (R15). The singleton does not begin it after `deadline`, but only the caller can
+  /// Sends a call (R15). The singleton may refuse it by its `deadline`, but only the caller can
   /// time it out. If `target` is null, or the node has left, the reply is errc::not_joined.
-  void send(const caf::actor& target, caf::message request, time_point deadline,
+  void send(const caf::actor& target, caf::message request, session::call_deadline deadline,
             reply_handler on_reply);
 
   /// Sends a query to the node's agent.

@@ -297,10 +297,8 @@ caf::actor json_caller::handle_of(const std::string& type, const key& name) {
 
 void json_caller::send_try(call_id id) {
   const auto& open = calls_.at(id);
-  // A client cannot safely repeat a call without a key, so that runs also after its timeout.
-  const bool has_key = !open.request.idempotency_key.empty();
   requests_.send(open.singleton, open.message,
-                 has_key ? open.tries.deadline() : session::no_deadline,
+                 {.at = open.tries.deadline(), .is_soft = open.request.idempotency_key.empty()},
                  [this, id](const caf::message& reply) { on_reply(id, reply); });
 }
 

@@ -38,6 +38,8 @@ struct call_item {
     message = 9,
     stage_reply = 10, ///< The same with a sender of the reader's node: a reply of CAF 0.17.
     envelope = 11,    ///< The next of those has the sender `number` and the stage `target`, or 0.
+    // To a host, since 0.9.0. An older one skips it, and runs the call however late it is.
+    soft_time_left = 12, ///< As `time_left`, for a soft deadline.
   };
 
   static constexpr std::size_t head_bytes = 21;

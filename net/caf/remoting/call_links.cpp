@@ -271,11 +271,12 @@ void call_links::add_handles(link& to, const wire_broker::passed_handles& handle
   }
 }
 
-void call_links::add_time_left(link& to, time_point deadline) {
-  if (deadline == session::no_deadline)
+void call_links::add_time_left(link& to, session::call_deadline deadline) {
+  if (deadline.at == session::no_deadline)
     return;
-  const auto left = std::max(deadline - deadline_now(), duration::zero());
-  add(to, {item_kind::time_left, 0, static_cast<std::uint64_t>(left.count())});
+  const auto left = std::max(deadline.at - deadline_now(), duration::zero());
+  const auto kind = deadline.is_soft ? item_kind::soft_time_left : item_kind::time_left;
+  add(to, {kind, 0, static_cast<std::uint64_t>(left.count())});
 }
 
 auto call_links::write(const caf::message& content, lost_message about)
@@ -345,7 +346,8 @@ void call_links::receive(const caf::node_id& from, std::string_view batch,
       throw std::runtime_error{"a truncated batch of calls"};
     switch (item->what) {
       case item_kind::time_left:
-        by->deadline = deadline_in(item->target);
+      case item_kind::soft_time_left:
+        by->deadline = {deadline_in(item->target), item->what == item_kind::soft_time_left};
         break;
       case item_kind::envelope:
         by->envelope = {item->what, item->number, item->target};
@@ -381,7 +383,7 @@ caf::strong_actor_ptr call_links::find_front(caf::actor_id id) const {
 }
 
 void call_links::on_call(link& from, const caf::node_id& node, const session::call_item& item) {
-  const arrival known{item.content.size(), std::exchange(from.deadline, session::no_deadline)};
+  const arrival known{item.content.size(), std::exchange(from.deadline, {})};
   const auto id = id_of_call(item.number);
   const auto front = find_front(item.target);
   if (!front)
@@ -399,7 +401,7 @@ void call_links::on_hint(const session::call_item& item) {
 
 void call_links::on_first_call(link& from, const caf::node_id& node,
                                const session::call_item& item) {
-  const arrival known{item.content.size(), std::exchange(from.deadline, session::no_deadline)};
+  const arrival known{item.content.size(), std::exchange(from.deadline, {})};
   auto content = read(node, item.content, {.from = from.caller, .id = id_of_call(item.number)});
   if (content)
     from.offered = {broker_->address(), from.caller, item.number, std::move(*content), known};

@@ -86,7 +86,7 @@ private:
     /// It belongs to the next question.
     offered_call offered{};
     /// It belongs to the next call.
-    time_point deadline = session::no_deadline;
+    session::call_deadline deadline{};
     /// It belongs to the next message.
     session::call_item envelope{};
   };
@@ -114,7 +114,7 @@ private:
            const wire_broker::passed_handles& handles = {});
   /// To the last batch.
   static void add_handles(link& to, const wire_broker::passed_handles& handles);
-  void add_time_left(link& to, time_point deadline);
+  void add_time_left(link& to, session::call_deadline deadline);
   void release_hints(link& to);
   /// The result is valid until the next call. nullopt: whoever waits for `about` has got an error.
   [[nodiscard]] std::optional<written_content> write(const caf::message& content,

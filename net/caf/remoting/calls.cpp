@@ -21,9 +21,9 @@ bool is_call(const caf::mailbox_element& element) {
          && element.sender;
 }
 
-time_point deadline_of(const caf::mailbox_element& element) {
+session::call_deadline deadline_of(const caf::mailbox_element& element) {
   auto* source = is_call(element) ? dynamic_cast<call_source*>(element.sender->get()) : nullptr;
-  return source != nullptr ? source->deadline_of(element.mid) : session::no_deadline;
+  return source != nullptr ? source->deadline_of(element.mid) : session::call_deadline{};
 }
 
 caf::error sender_is_not_caller() {

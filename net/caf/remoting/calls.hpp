@@ -35,14 +35,14 @@ inline constexpr std::uint64_t call_id_mark = std::uint64_t{1} << 58U;
 class call_source {
 public:
   /// Any thread.
-  [[nodiscard]] virtual time_point deadline_of(caf::message_id id) = 0;
+  [[nodiscard]] virtual session::call_deadline deadline_of(caf::message_id id) = 0;
 
 protected:
   ~call_source() = default;
 };
 
 /// By `deadline_now`. Only a call of this node has one: CAF keeps other timeouts to their senders.
-[[nodiscard]] time_point deadline_of(const caf::mailbox_element& element);
+[[nodiscard]] session::call_deadline deadline_of(const caf::mailbox_element& element);
 
 /// For a handler that sends a request to the sender of a call.
 [[nodiscard]] caf::error sender_is_not_caller();
@@ -52,7 +52,7 @@ struct outgoing_call {
   caf::strong_actor_ptr sender;
   caf::message_id id;
   caf::message content;
-  time_point deadline = session::no_deadline;
+  session::call_deadline deadline{};
 };
 
 /// The element stays as it is. REQUIRES: is_call(element).

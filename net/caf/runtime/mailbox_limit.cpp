@@ -76,6 +76,8 @@ struct mailbox_limit::state final : backlog {
   std::atomic<bool> has_reported = false;
   std::atomic<bool> is_in_turn = false;
   std::shared_ptr<time_point> request_arrival;
+  /// Of the last call that was admitted with one.
+  std::atomic<time_point> newest_deadline{};
   /// Only the actor's thread uses it.
   session::late_calls late;
   child_backlog children{*this};
@@ -92,6 +94,8 @@ public:
         is_request_(wants_answer(message)) {
     if (is_request_)
       limit.request_bytes.fetch_add(share_.bytes(), std::memory_order_relaxed);
+    if (has_deadline())
+      limit.newest_deadline.store(deadline_.at, std::memory_order_relaxed);
   }
   ~ticket() {
     if (is_request_)
@@ -100,7 +104,7 @@ public:
   ticket(const ticket&) = delete;
   ticket& operator=(const ticket&) = delete;
 
-  [[nodiscard]] bool has_deadline() const { return deadline_ != session::no_deadline; }
+  [[nodiscard]] bool has_deadline() const { return deadline_.at != session::no_deadline; }
   [[nodiscard]] bool is_request() const { return is_request_; }
   [[nodiscard]] state& limit() const { return state::of(share_); }
 
@@ -116,7 +120,7 @@ public:
     }
     if (const auto& noted = limit().request_arrival)
       *noted = arrived_;
-    if (!has_deadline() || limit().late.may_begin(deadline_now(), arrived_, deadline_))
+    if (!has_deadline() || may_begin(deadline_now()))
       return false;
     // Without a context, because this worker stays busy with the backlog.
     refuse(call,
@@ -127,8 +131,15 @@ public:
   }
 
 private:
+  [[nodiscard]] bool may_begin(time_point now) const {
+    if (!deadline_.is_soft)
+      return limit().late.may_begin(now, arrived_, deadline_.at);
+    return limit().late.may_begin_soft(now, arrived_, deadline_.at,
+                                       limit().newest_deadline.load(std::memory_order_relaxed));
+  }
+
   backlog::share share_;
-  time_point deadline_;
+  session::call_deadline deadline_;
   time_point arrived_;
   bool is_request_;
 };

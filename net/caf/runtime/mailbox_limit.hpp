@@ -26,7 +26,7 @@ namespace paxtor::net {
 struct arrival {
   /// The size of its content. 0 if nobody has measured it.
   std::size_t bytes = 0;
-  time_point deadline = session::no_deadline;
+  session::call_deadline deadline{};
   /// In a handle of this process.
   bool has_waited = false;
 };
