@@ -194,6 +194,9 @@ constexpr option table[] = {
   {"drain_on_sigterm", &o::drain_on_sigterm, stay::node, "TIME", defaults{"0s"},
    "on SIGTERM, wait this long for the node's singletons to move before it leaves (0s: off)",
    nullptr, 0, in_ms(std::chrono::hours{24})},
+  {"shutdown_delay", &o::shutdown_delay, stay::node, "TIME", defaults{"0s"},
+   "when the node stops, keep serving until /readyz has failed for this long", nullptr, 0,
+   in_ms(std::chrono::hours{1})},
   {"handle_buffer", &o::handle_buffer, stay::node, "SIZE", defaults{"16MiB"},
    "size limit of the messages that wait in one singleton's handle; scales its mailbox too",
    nullptr, mib, 4 * gib},
@@ -270,14 +273,14 @@ constexpr option table[] = {
          insecure, guardian, guardian_program, guardian_awaits, log_level, first_start, token_floor,
          drain_on_sigterm, http_hosts, handle_buffer, move_timeout, tls_crl, require_operator,
          health, min_ttl, max_ttl, state_cache, disk_reserve, log_format, http_calls, http_values,
-         alone, written_for, slow_request, rebalance_after] = x;
+         alone, written_for, slow_request, rebalance_after, shutdown_delay] = x;
   return std::tie(cluster, name, listen, advertise, http, voters, standby, labels, capacity, ttl,
                   join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca,
                   tls_names, insecure, guardian, guardian_program, guardian_awaits, log_level,
                   first_start, token_floor, drain_on_sigterm, http_hosts, handle_buffer,
                   move_timeout, tls_crl, require_operator, health, min_ttl, max_ttl, state_cache,
                   disk_reserve, log_format, http_calls, http_values, alone, written_for,
-                  slow_request, rebalance_after);
+                  slow_request, rebalance_after, shutdown_delay);
 }
 static_assert(
   std::tuple_size_v<decltype(members_of(std::declval<node_options&>()))> == std::size(table) + 1,

@@ -582,11 +582,26 @@ void node::on_finish_clients(clients_hook hook) {
   finish_clients_ = std::move(hook);
 }
 
-void node::finish_clients(std::chrono::steady_clock::time_point end) {
+void node::expect_leave() {
+  // Without a lease it was not ready before either, as after a join that has failed.
+  if (!is_stopping_ && lease().left_ns() > 0)
+    serves_until_ = std::chrono::steady_clock::now() + plan_.options.shutdown_delay;
+  is_stopping_ = true;
+}
+
+std::chrono::steady_clock::time_point
+node::finish_clients(std::chrono::steady_clock::time_point end) {
   expect_leave();
   const std::lock_guard guard{leave_mutex_};
-  if (const auto hook = std::exchange(finish_clients_, {}); hook && !leaving())
-    hook(end, exits_);
+  const auto hook = std::exchange(finish_clients_, {});
+  if (!hook || leaving())
+    return end;
+  if (const auto rest = serves_until_.load() - std::chrono::steady_clock::now(); rest.count() > 0) {
+    std::this_thread::sleep_for(rest);
+    end += rest;
+  }
+  hook(end, exits_);
+  return end;
 }
 
 void node::leave() {

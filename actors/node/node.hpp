@@ -88,10 +88,11 @@ public:
   using clients_hook = std::function<void(std::chrono::steady_clock::time_point, bool exits)>;
   /// Sets what `finish_clients` does. REQUIRES: the hook stays valid until `stop` has returned.
   void on_finish_clients(clients_hook hook);
-  /// Waits until the HTTP server has answered its open calls. Only the first call does anything.
-  void finish_clients(std::chrono::steady_clock::time_point end);
+  /// Waits for the rest of `shutdown_delay`, and until the HTTP server has answered its open calls.
+  /// Only the first call does anything. Returns `end` plus that rest.
+  std::chrono::steady_clock::time_point finish_clients(std::chrono::steady_clock::time_point end);
   /// The node will leave soon, so it is not ready any more.
-  void expect_leave() { is_stopping_ = true; }
+  void expect_leave();
   /// The process, or its actor system, ends once the node has left.
   void expect_exit() { exits_ = true; }
   [[nodiscard]] bool is_stopping() const { return is_stopping_; }
@@ -190,6 +191,8 @@ private:
   std::mutex leave_mutex_;
   clients_hook finish_clients_;
   std::atomic<bool> is_stopping_ = false;
+  /// The end of `shutdown_delay`.
+  std::atomic<std::chrono::steady_clock::time_point> serves_until_{};
   std::atomic<bool> exits_ = false;
   std::atomic<bool> has_unsent_messages_ = false;
   /// Only on a node that hosts singletons.

@@ -170,8 +170,7 @@ caf::error drain_and_leave(node& leaver, std::chrono::milliseconds grace) {
     problem = make_error(errc::timed_out, "a move has lost messages to " + loss);
   if (problem && code_of(problem) != errc::not_joined)
     log.warn("leaving without a complete drain", {{"why", describe(problem)}});
-  leaver.finish_clients(end);
-  leaver.leave_now(end);
+  leaver.leave_now(leaver.finish_clients(end));
   if (!problem && leaver.has_unsent_messages())
     return make_error(errc::timed_out, "other nodes have not confirmed this node's last messages "
                                        "and replies within the grace period");

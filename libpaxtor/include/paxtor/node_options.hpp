@@ -146,6 +146,9 @@ struct node_options {
   /// leader moves singletons until each host has its share. It moves durable singletons, and plain
   /// ones with `actor_type_options::rebalance`. Zero: off. Needs feature level 5.
   std::chrono::milliseconds rebalance_after{0};
+  /// A node that stops keeps serving until /readyz has failed for this long, so that a load
+  /// balancer can notice it. A drain runs meanwhile, and does not lose that time.
+  std::chrono::milliseconds shutdown_delay{0};
 
   bool operator==(const node_options&) const = default;
 };

@@ -77,6 +77,7 @@ node_options unusual() {
   x.move_timeout = 2min;
   x.slow_request = 250ms;
   x.rebalance_after = 90s;
+  x.shutdown_delay = 7s;
   x.min_ttl = 1s;
   x.max_ttl = 45s;
   return x;
@@ -103,6 +104,7 @@ const std::map<std::string_view, std::vector<std::string>> wrong{
   {"handle_buffer", {"much", "off", "1KiB", "5GiB"}},
   {"slow_request", {"25h", "-1s", "soon"}},
   {"rebalance_after", {"25h", "-1s", "soon"}},
+  {"shutdown_delay", {"61min", "-1s", "soon"}},
   {"move_timeout", {"99ms", "25h", "soon"}},
   {"ttl", {"299ms", "61s", "soon"}},
   {"min_ttl", {"-1s", "61s", "soon"}},
