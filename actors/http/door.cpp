@@ -120,6 +120,7 @@ caf::error door::serve_all(const actors::plan& what) {
   options.answer = [this](request asked, const responder& client) {
     answer(std::move(asked), client);
   };
+  options.counts = counts_;
   options.refuse_calls = [this] { refuses_calls_ = true; };
   options.end_calls = [this] { end_calls(); };
   return start_server("paxtor.http", std::move(options), server_);
@@ -155,8 +156,12 @@ void door::answer_probe(const request& asked, const responder& client) const {
 }
 
 void door::belongs_to(const std::shared_ptr<actors::node>& who) {
-  if (max_calls_ > 0)
-    who->on_finish_clients([this](auto end, bool exits) { server_->finish_calls(end, exits); });
+  who->on_finish_clients([this](auto end, bool exits) {
+    if (max_calls_ > 0)
+      server_->finish_calls(end, exits);
+    if (server_ && exits)
+      server_->end_streams();
+  });
   std::lock_guard guard{mutex_};
   node_ = who;
   api_ = std::make_shared<api>(sys_, cluster{who}, cluster_name_);
@@ -169,7 +174,7 @@ std::shared_ptr<api> door::current_api() const {
 
 void door::answer(request what, const responder& client) {
   const std::string_view path{what.path};
-  if (path == "/livez" || path == "/readyz")
+  if (is_probe(what))
     return answer_probe(what, client);
   if (path == "/metrics")
     return client.send_result_of([this] { return metrics(); });
@@ -197,7 +202,10 @@ void door::answer(request what, const responder& client) {
 void door::call(request what, const responder& client) {
   using actors::call_outcome;
   const auto send = [client](const actors::json_result& result) {
-    client.send({.status = result.status, .body = actors::json_line_of(result) + "\n"});
+    const bool is_overload = result.status == 503 && result.code == to_string(errc::overloaded);
+    client.send({.status = result.status,
+                 .body = actors::json_line_of(result) + "\n",
+                 .reason = is_overload ? refusal_reason::calls : refusal_reason::unavailable});
   };
   auto wanted = read_call(std::move(what));
   if (!wanted)
@@ -228,7 +236,7 @@ reply door::metrics() const {
   }
   if (!of)
     return refusal(503, "this node is starting: try again in a second");
-  return {200, std::string{metrics_type}, metrics_page(of->numbers())};
+  return {200, std::string{metrics_type}, metrics_page(of->numbers(), *counts_)};
 }
 
 reply door::live() const {

@@ -62,6 +62,7 @@ private:
   caf::actor_system& sys_;
   const std::string cluster_name_;
   std::string address_;
+  const std::shared_ptr<server_counts> counts_ = std::make_shared<server_counts>();
 
   mutable std::mutex mutex_;
   std::shared_ptr<actors::node> node_;

@@ -3,6 +3,7 @@
 #include <cerrno>
 
 #include <fcntl.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 namespace paxtor::net {
@@ -28,6 +29,24 @@ int above_standard(int fd) {
   ::close(fd);
   errno = problem;
   return moved;
+}
+
+std::size_t descriptor_limit() {
+  rlimit files{};
+  return ::getrlimit(RLIMIT_NOFILE, &files) == 0 ? files.rlim_cur : 0;
+}
+
+std::size_t free_descriptors(int any, std::size_t enough) {
+  // /proc/self/fd may be missing, and takes a descriptor and milliseconds to read.
+  std::size_t found = 0;
+  for (int from = STDERR_FILENO + 1; found < enough; ++found) {
+    const int next = ::fcntl(any, F_DUPFD_CLOEXEC, from);
+    if (next < 0)
+      break;
+    ::close(next);
+    from = next + 1;
+  }
+  return found;
 }
 
 } // namespace paxtor::net

@@ -5,6 +5,8 @@
 /// closed; the kernel then gives their numbers to the next socket, and whoever writes a line to
 /// "stderr" writes it into that socket.
 
+#include <cstddef>
+
 namespace paxtor::net {
 
 /// Opens /dev/null on each of 0 to 2 that is closed. Returns which were, as bits 1 << number. Call
@@ -17,5 +19,12 @@ unsigned fill_standard_descriptors();
 /// again). -1 with errno if there is none, or if `fd` is negative. For libraries, whose program may
 /// have left these closed.
 [[nodiscard]] int above_standard(int fd);
+
+/// How many descriptors this process may have open.
+[[nodiscard]] std::size_t descriptor_limit();
+
+/// How many more it can open now, but at most `enough`. It costs two system calls for each one that
+/// it counts. `any` is an open socket or pipe.
+[[nodiscard]] std::size_t free_descriptors(int any, std::size_t enough);
 
 } // namespace paxtor::net

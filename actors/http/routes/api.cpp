@@ -164,8 +164,9 @@ api::api(caf::actor_system& sys, cluster door, std::string cluster_name)
 template <class Answer>
 reply api::within_limit(const Answer& answer) {
   if (!questions_.try_acquire())
-    return refusal(503, "the limit of " + std::to_string(max_questions)
-                          + " concurrent cluster queries is reached: try again");
+    return refusal_at_limit(refusal_reason::queries,
+                            "the limit of " + std::to_string(max_questions)
+                              + " concurrent cluster queries is reached: try again");
   const std::shared_ptr<void> place{nullptr, [this](void*) { questions_.release(); }};
   return answer();
 }
@@ -318,7 +319,10 @@ reply api::changes(const std::string&, const request& what) {
   which.after = what.last_event_id.empty() ? parameter(what, "after") : what.last_event_id;
   const auto place = take_stream_place(feeds_, max_open_feeds);
   if (!place)
-    return refusal(503, "too many concurrent requests: try again in a second");
+    return refusal_at_limit(
+      refusal_reason::streams,
+      "too many concurrent requests: " + std::to_string(max_open_feeds)
+        + " readers of changes is the limit; try again in a second, or ask another node");
   return {.stream = [this, which, streams = what.wants_events, place](const responder& client) {
     return std::make_unique<change_stream>(client, sys_, door_, which, streams, place);
   }};
@@ -415,9 +419,10 @@ reply api::events(const std::string&, const request& what) {
     return refusal(400, fault);
   const auto place = take_stream_place(streams_, max_streams);
   if (!place)
-    return refusal(
-      503, std::to_string(max_streams)
-             + " event streams are open, which is the limit: close one, or ask another node");
+    return refusal_at_limit(
+      refusal_reason::streams,
+      std::to_string(max_streams)
+        + " event streams are open, which is the limit: close one, or ask another node");
   return {.stream = [this, from, latest, place](const responder& client) {
     return std::make_unique<event_stream>(client, door_, from, latest, place);
   }};

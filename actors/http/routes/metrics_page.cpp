@@ -280,6 +280,16 @@ void add_links(page& to, net::peer_table& peers) {
     to.label("voter", one.name).gauge.value = peers.find(one.id) ? 1 : 0;
 }
 
+void add_http(page& to, const server_counts& from) {
+  to.count("paxtor_http_refused_total",
+           "HTTP calls, queries and streams that were refused with status 503, by reason", 0);
+  for (std::size_t i = 0; i < refusal_reason_names.size(); ++i)
+    to.label("reason", std::string{refusal_reason_names.at(i)}).counter.value =
+      static_cast<double>(from.refused.at(i));
+  to.count("paxtor_http_idle_closed_total", "Idle HTTP connections that were closed to make room",
+           static_cast<double>(from.idle_closed));
+}
+
 void add_log(page& to, const net::metrics& from) {
   const auto& proposer = from.proposer;
   to.show("paxtor_is_leader", "1 if this voter is the leader", proposer.leads);
@@ -385,7 +395,7 @@ void add_disk(page& to, const net::metrics& from) {
 
 } // namespace
 
-std::string metrics_page(const metrics_sources& from) {
+std::string metrics_page(const metrics_sources& from, const server_counts& http) {
   page result;
   const auto& numbers = from.peers.numbers();
   add_locks(result, numbers);
@@ -393,6 +403,7 @@ std::string metrics_page(const metrics_sources& from) {
   add_singletons(result, from);
   add_type_metrics(result, from.types);
   add_links(result, from.peers);
+  add_http(result, http);
   if (from.keeps_log) {
     add_log(result, numbers);
     add_stored_data(result, numbers);

@@ -5,6 +5,7 @@
 #include <exception>
 #include <utility>
 
+#include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <poll.h>
 #include <strings.h>
@@ -47,10 +48,14 @@ std::chrono::sys_seconds certificate_time() {
 
 /// A full server answers these too. Whoever watches the process would end it for being busy.
 bool is_for_monitoring(const request& asked) {
-  return asked.path == "/livez" || asked.path == "/readyz" || asked.path == "/metrics";
+  return is_probe(asked) || asked.path == "/metrics";
 }
 
-std::string describe_full_server(const capacity& room) {
+std::string describe_full_server(const service& shared) {
+  if (shared.descriptors.is_short())
+    return "too many connections: this process has few descriptors left; try again in a second, "
+           "or raise its limit of open files (ulimit -n)";
+  const auto& room = shared.room;
   return "too many connections: this node serves " + std::to_string(room.max_served())
          + " at once; try again in a second, or "
          + (room.max_kept() < max_kept_connections ? "raise its limit of open files (ulimit -n)"
@@ -79,6 +84,12 @@ connection::connection(const service& shared, net::channel socket, responder rep
       watcher_(replies_.loop(), socket_.fd(), std::move(on_socket)),
       phase_(shared.tls ? phase::handshake : phase::idle) {}
 
+connection::~connection() {
+  // A stream has no length, so only the alert tells its client that nothing is missing.
+  if (output_.empty())
+    send_closure_alert();
+}
+
 void connection::enter(phase next) {
   phase_ = next;
   since_ = clock::now();
@@ -87,8 +98,8 @@ void connection::enter(phase next) {
 usage connection::used() const {
   if (phase_ == phase::closed)
     return {};
-  return {is_served_ ? 1U : 0U, is_kept_ ? 1U : 0U, reader_.body_bytes(),
-          stream_ ? 0 : output_.size()};
+  return {is_served_ ? 1U : 0U, is_kept_ ? 1U : 0U, is_kept_ && phase_ == phase::idle ? 1U : 0U,
+          reader_.body_bytes(), stream_ ? 0 : output_.size()};
 }
 
 // -- the socket -----------------------------------------------------------------------------------
@@ -152,7 +163,8 @@ void connection::advance(bool may_read) {
   bool is_drained = false;
   while (phase_ != phase::closed && flush()) {
     if (phase_ == phase::answering) {
-      end_exchange();
+      if (!end_exchange())
+        break;
     } else if (phase_ == phase::writing_piece) {
       enter(phase::awaiting_piece);
       stream_->next();
@@ -168,7 +180,8 @@ void connection::advance(bool may_read) {
   // writable, and so gives this connection another turn.
   const bool has_read_ahead =
     awaits_request() && !is_drained && socket_.tls && ::SSL_has_pending(socket_.tls.get()) == 1;
-  watcher_.wait_for({.read = output_.empty(), .write = !output_.empty() || has_read_ahead});
+  const bool writes = !output_.empty() || phase_ == phase::answering;
+  watcher_.wait_for({.read = !writes, .write = writes || has_read_ahead});
   is_advancing_ = false;
 }
 
@@ -214,7 +227,8 @@ void connection::parse(std::string_view bytes) {
     switch (reader_.read(bytes)) {
       case request_reader::event::none:
         if (!shared_.room.may_await_rest_of(reader_.body_bytes()))
-          refuse(503, "too many large bodies arrive at once: try again in a second");
+          refuse(503, "too many large bodies arrive at once: try again in a second",
+                 refusal_reason::buffers);
         else if (phase_ == phase::idle && reader_.has_begun())
           enter(phase::reading);
         return;
@@ -249,10 +263,11 @@ void connection::on_request() {
   if (const auto why = why_distrusted(); !why.empty())
     return refuse(403, "this client is no longer trusted, because " + why
                          + ": connect again with a valid one");
-  if (!is_for_monitoring(next) && !is_served_ && !shared_.room.may_serve_another())
-    return refuse(503, describe_full_server(shared_.room));
   if (!is_for_monitoring(next) && !shared_.room.may_answer())
-    return refuse(503, "too many answers wait for slow clients: try again in a second");
+    return refuse(503, "too many answers wait for slow clients: try again in a second",
+                  refusal_reason::buffers);
+  if (!is_for_monitoring(next) && !find_place())
+    return refuse(503, describe_full_server(shared_), refusal_reason::connections);
   asked_ = {next.path, {}, {}, next.head_only, next.wants_events, next.is_call};
   auto head = reader_.take();
   client_keeps_alive_ = head.keeps_alive;
@@ -265,6 +280,15 @@ void connection::on_request() {
     client_keeps_alive_ = false;
     on_reply(report_exception());
   }
+}
+
+bool connection::find_place() {
+  if (is_served_)
+    return true;
+  while (!shared_.room.may_serve_another())
+    if (!replies_.close_longest_idle())
+      return shared_.room.may_serve_beside_idle();
+  return true;
 }
 
 bool connection::is_ours(const std::string& host) const {
@@ -288,9 +312,16 @@ std::string connection::why_distrusted() {
 
 // -- answers --------------------------------------------------------------------------------------
 
-void connection::refuse(int status, const std::string& problem) {
-  const auto asked = reader_.refuse();
-  queue(response_bytes(asked, refusal(asked, status, problem)));
+void connection::queue_refusal(const request& asked, int status, const std::string& problem,
+                               refusal_reason reason) {
+  auto answer = refusal(asked, status, problem);
+  answer.reason = reason;
+  replies_.count_refusal(asked, answer);
+  queue(response_bytes(asked, answer));
+}
+
+void connection::refuse(int status, const std::string& problem, refusal_reason reason) {
+  queue_refusal(reader_.refuse(), status, problem, reason);
   is_kept_ = false;
   enter(phase::answering);
 }
@@ -298,7 +329,7 @@ void connection::refuse(int status, const std::string& problem) {
 bool connection::may_stay_open() const {
   // A client that has renewed its certificate thus reconnects before the old one can cut a call.
   return client_keeps_alive_ && shared_.keeps_alive && !shared_.announces_close
-         && (is_kept_ || shared_.room.may_keep_another())
+         && !shared_.descriptors.is_short() && (is_kept_ || shared_.room.may_keep_another())
          && certificate_time() + max_call_timeout < expires_;
 }
 
@@ -311,6 +342,7 @@ void connection::on_reply(reply answer) {
     stream_ = answer.stream(replies_);
     return;
   }
+  replies_.count_refusal(asked_, answer);
   is_kept_ = may_stay_open();
   const bool goes_on = answer.has_more && !asked_.head_only;
   queue(phase_ == phase::waiting ? response_bytes(asked_, answer, is_kept_)
@@ -319,15 +351,31 @@ void connection::on_reply(reply answer) {
   advance(false);
 }
 
-void connection::end_exchange() {
+bool connection::end_exchange() {
   stream_.reset();
-  if (is_kept_)
-    return enter(phase::idle);
+  if (is_kept_) {
+    enter(phase::idle);
+    return true;
+  }
+  if (!send_closure_alert())
+    return false;
   is_served_ = false;
-  if (socket_.tls)
-    ::SSL_shutdown(socket_.tls.get());
+  socket_.tls.reset();
   ::shutdown(socket_.fd(), SHUT_WR);
   enter(phase::discarding);
+  return true;
+}
+
+bool connection::send_closure_alert() {
+  // After a fatal error, the handshake counts as unfinished too.
+  if (!socket_.tls || ::SSL_is_init_finished(socket_.tls.get()) != 1)
+    return true;
+  ::ERR_clear_error();
+  const int result = ::SSL_shutdown(socket_.tls.get());
+  const bool must_wait =
+    result < 0 && ::SSL_get_error(socket_.tls.get(), result) == SSL_ERROR_WANT_WRITE;
+  ::ERR_clear_error();
+  return !must_wait;
 }
 
 // -- time and room --------------------------------------------------------------------------------
@@ -386,10 +434,27 @@ void connection::evict() {
   if (phase_ == phase::idle || phase_ == phase::reading) {
     auto asked = reader_.refuse();
     asked.is_call = shared_.access.http_calls; // Its method may not have arrived.
-    queue(response_bytes(asked, refusal(asked, 503, describe_full_server(shared_.room))));
+    queue_refusal(asked, 503, describe_full_server(shared_), refusal_reason::connections);
     (void)flush();
   }
   close();
+}
+
+bool connection::give_way() {
+  // It reads nothing, because another connection may be in the middle of its request. The loop will
+  // come for these bytes.
+  if (socket_.has(POLLIN) || (socket_.tls && ::SSL_has_pending(socket_.tls.get()) == 1))
+    return false;
+  queue_refusal({.is_call = true}, 408,
+                "this node has closed an idle connection to make room: send the call again", {});
+  (void)flush();
+  close();
+  return true;
+}
+
+void connection::end_stream() {
+  if (phase_ == phase::awaiting_piece)
+    close();
 }
 
 } // namespace paxtor::http

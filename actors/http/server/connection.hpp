@@ -17,6 +17,7 @@
 #include "actors/http/server/request_reader.hpp"
 #include "actors/http/server/responder.hpp"
 #include "net/transport/channel.hpp"
+#include "net/transport/descriptors.hpp"
 #include "net/transport/event_loop.hpp"
 #include "net/transport/tls.hpp"
 
@@ -36,6 +37,8 @@ inline constexpr std::chrono::seconds discard_patience{30};
 /// long while others are turned away for want of room.
 inline constexpr std::chrono::seconds write_patience{20};
 inline constexpr std::chrono::seconds crowded_patience{1};
+/// A connection that has been idle for so long gives way if its place or its descriptor is needed.
+inline constexpr std::chrono::seconds idle_gives_way_after{1};
 
 /// What all connections of a server share. Only the server changes it.
 struct service {
@@ -51,6 +54,7 @@ struct service {
   access_rules access{};
   /// The default is enough for a port that serves only probes.
   capacity room{96};
+  descriptor_room descriptors{net::descriptor_limit()};
   /// False: each connection ends with its first response.
   bool keeps_alive = false;
   /// The node stops, so each response ends its connection.
@@ -87,6 +91,10 @@ public:
 
   /// `on_socket` must call `on_ready`.
   connection(const service& shared, net::channel socket, responder replies, net::task on_socket);
+  /// Sends TLS's closure alert, unless an answer is cut off.
+  ~connection();
+  connection(const connection&) = delete;
+  connection& operator=(const connection&) = delete;
 
   /// Reads and writes as far as the socket allows. A call without a cause does no harm.
   void on_ready();
@@ -98,11 +106,18 @@ public:
   void on_deadline();
   /// Closes it to make room. A client that still waits for an answer gets a 503, if it can.
   void evict();
+  /// The same for one that was kept open, unless a request has begun. A client whose request
+  /// crosses the close reads a 408, and so knows that it may send it again. False: it stays.
+  bool give_way();
+  /// Closes it if it has a stream, and is between two pieces.
+  void end_stream();
   /// Closes it unless a request has begun.
   void close_if_idle();
   void close() { phase_ = phase::closed; }
 
   [[nodiscard]] phase current() const { return phase_; }
+  /// When the phase began, unless that is `waiting`.
+  [[nodiscard]] clock::time_point since() const { return since_; }
   [[nodiscard]] usage used() const;
   [[nodiscard]] bool is_late(clock::time_point now) const;
   /// Why the client's certificate is no longer good; empty: it is, or there is none.
@@ -126,9 +141,16 @@ private:
   void parse(std::string_view bytes);
   void on_head();
   void on_request();
-  void refuse(int status, const std::string& problem);
+  [[nodiscard]] bool find_place();
+  void refuse(int status, const std::string& problem,
+              refusal_reason reason = refusal_reason::unavailable);
+  void queue_refusal(const request& asked, int status, const std::string& problem,
+                     refusal_reason reason);
+  /// False: the socket has no room for it now.
+  bool send_closure_alert();
   void queue(std::string bytes);
-  void end_exchange();
+  /// False: it must wait until the socket is writable.
+  [[nodiscard]] bool end_exchange();
   [[nodiscard]] bool is_ours(const std::string& host) const;
   [[nodiscard]] bool may_stay_open() const;
 

@@ -131,6 +131,12 @@ reply refusal(int status, const std::string& problem) {
           printable_json(json_text({{"error", problem}, {"status", status}})) + "\n"};
 }
 
+reply refusal_at_limit(refusal_reason reason, const std::string& problem) {
+  auto answer = refusal(503, problem);
+  answer.reason = reason;
+  return answer;
+}
+
 reply refusal(const request& asked, int status, const std::string& problem) {
   if (!asked.is_call)
     return refusal(status, problem);

@@ -10,6 +10,8 @@
 #include <string>
 #include <string_view>
 
+#include "actors/http/server/refusals.hpp"
+
 namespace paxtor::http {
 
 /// Only paths that begin so take POST, and they take nothing else.
@@ -20,9 +22,9 @@ inline constexpr std::string_view events_path = "/api/v1/events";
 
 /// GET; HEAD, which is answered by the same, less its body; or the POST of a call.
 struct request {
-  std::string path; ///< decoded: bytes of any kind
-  std::multimap<std::string, std::string> query;
-  std::string last_event_id; ///< what a browser sends when it comes back to a stream
+  std::string path{}; ///< decoded: bytes of any kind
+  std::multimap<std::string, std::string> query{};
+  std::string last_event_id{}; ///< what a browser sends when it comes back to a stream
   bool head_only = false;    ///< the method is HEAD
   /// It prefers text/event-stream, as a browser's EventSource does.
   bool wants_events = false;
@@ -33,6 +35,10 @@ struct request {
   std::string body{};
   bool operator==(const request&) const = default;
 };
+
+[[nodiscard]] inline bool is_probe(const request& asked) {
+  return asked.path == "/livez" || asked.path == "/readyz";
+}
 
 class responder;
 
@@ -53,6 +59,8 @@ struct reply {
   bool has_more = false;
   /// In place of all else: starts the stream that gives the answer.
   std::function<std::unique_ptr<reply_stream>(const responder&)> stream{};
+  /// Only for status 503.
+  refusal_reason reason = refusal_reason::unavailable;
 };
 
 /// How long a response tells its client to keep an idle connection.
@@ -75,5 +83,7 @@ inline constexpr std::string_view reconnect_advice = "retry: 2000\n\n";
 [[nodiscard]] reply refusal(int status, const std::string& problem);
 /// The same, but the refusal of a call also says that it was not done.
 [[nodiscard]] reply refusal(const request& asked, int status, const std::string& problem);
+/// Status 503, because a limit is reached.
+[[nodiscard]] reply refusal_at_limit(refusal_reason reason, const std::string& problem);
 
 } // namespace paxtor::http

@@ -29,6 +29,12 @@ public:
   [[nodiscard]] net::event_loop& loop() const;
 
 private:
+  friend class connection;
+
+  /// As those of `server`.
+  [[nodiscard]] bool close_longest_idle() const;
+  void count_refusal(const request& asked, const reply& answer) const;
+
   server* server_;
   std::uint64_t connection_id_;
   std::shared_ptr<net::task_queue> tasks_;

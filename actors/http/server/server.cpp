@@ -76,14 +76,24 @@ void server::account_for(connection_id id, client& changed) {
     evictable_.erase({*std::exchange(since, std::nullopt), id});
   else if (!since && is_evictable)
     evictable_.emplace(since.emplace(clock::now()), id);
+  // A handler that replies at once leaves it idle, but since a later time.
+  if (const auto since = used.idle > 0 ? std::optional{link.since()} : std::nullopt;
+      since != changed.idle_since) {
+    if (const auto before = std::exchange(changed.idle_since, since))
+      idle_.erase({*before, id});
+    if (since)
+      idle_.emplace(*since, id);
+  }
   const bool is_due = link.current() == connection::phase::handshake_due;
   if (!std::exchange(changed.awaits_handshake, is_due) && is_due) {
     if (handshakes_.empty())
       loop_.post([this] { shake_hands(); });
     handshakes_.push(id);
   }
-  if (is_closed)
+  if (is_closed) {
     clients_.erase(id);
+    options_.descriptors.on_closed();
+  }
 }
 
 server::client::client(server& owner, connection_id id, net::channel socket)
@@ -117,7 +127,9 @@ server::~server() {
 // -- new connections ------------------------------------------------------------------------------
 
 bool server::accept_one() {
-  if (clients_.size() >= options_.room.max_sockets()) {
+  if (options_.descriptors.needs_count())
+    count_descriptors();
+  if (!has_room()) {
     if (!options_.listener.has(POLLIN)) {
       full_since_.reset();
       return false;
@@ -141,6 +153,7 @@ bool server::accept_one() {
     sweeper_->set(clock::now() + sweep_interval);
   const auto id = ++last_id_;
   clients_.try_emplace(id, *this, id, net::channel{fd});
+  options_.descriptors.on_opened();
   // At once: the next flood may come before the loop has looked at it. A handshake waits for the
   // client's first bytes, so that a silent one costs no session.
   with_connection(id, [this](connection& link) {
@@ -150,14 +163,19 @@ bool server::accept_one() {
   return true;
 }
 
+bool server::has_room() const {
+  return clients_.size() < options_.room.max_sockets() && options_.descriptors.may_open();
+}
+
 bool server::make_room() {
+  free_reserve();
   const auto now = clock::now();
   full_since_ = full_since_.value_or(now);
   // A handshake needs a moment, and so does a caller that opens all its connections before it
   // writes. But a flood of silent clients must not keep out one that has sent its request.
   const bool spares_new_clients =
     options_.tls || (options_.access.http_calls && now - *full_since_ < crowded_patience);
-  while (clients_.size() >= options_.room.max_sockets()) {
+  while (!has_room()) {
     if (evictable_.empty())
       return false;
     const auto [since, id] = *evictable_.begin();
@@ -166,6 +184,66 @@ bool server::make_room() {
     with_connection(id, &connection::evict);
   }
   return true;
+}
+
+bool server::close_longest_idle() {
+  const auto latest = clock::now() - idle_gives_way_after;
+  for (const auto [since, id] : idle_) {
+    if (since > latest)
+      break;
+    // Its next request may have come with this very turn of the loop.
+    if (auto& known = clients_.at(id); !known.is_in_use && known.link.give_way()) {
+      ++options_.counts->idle_closed;
+      account_for(id, known);
+      return true;
+    }
+  }
+  return false;
+}
+
+void server::count_descriptors() {
+  auto& descriptors = options_.descriptors;
+  if (const auto any = options_.listener.fd(); any >= 0)
+    descriptors.on_counted(net::free_descriptors(any, descriptors.enough()));
+}
+
+void server::free_reserve() {
+  const auto& descriptors = options_.descriptors;
+  if (!descriptors.is_short())
+    return;
+  shortage_log_.log(net::level::warn,
+                    "this process has few descriptors left, so it keeps fewer HTTP connections: "
+                    "raise its limit of open files (ulimit -n)",
+                    {{"connections", clients_.size()}, {"limit", net::descriptor_limit()}});
+  // First those that have had their last answer, or have never sent a request.
+  const auto latest = clock::now() - idle_gives_way_after;
+  for (const auto& [since, id] : by_age{evictable_.begin(), evictable_.lower_bound({latest, 0})})
+    with_connection(id, [&descriptors](connection& link) {
+      if (descriptors.is_short() && link.current() != connection::phase::reading)
+        link.evict();
+    });
+  while (descriptors.is_short() && close_longest_idle()) {
+  }
+}
+
+void server::count_refusal(const request& asked, const reply& answer) {
+  if (answer.status != 503 || is_probe(asked))
+    return;
+  const auto index = static_cast<std::size_t>(answer.reason);
+  ++options_.counts->refused.at(index);
+  // The path and the text may be as long as a client likes.
+  static constexpr std::size_t logged_bytes = 300;
+  const auto start_of = [](const std::string& text) {
+    return text.substr(0, std::min(text.find('\n'), logged_bytes));
+  };
+  // The node's log has a line of its own for a lost leader, a failed start, and a stop.
+  const auto level =
+    answer.reason == refusal_reason::unavailable ? net::level::info : net::level::warn;
+  refusal_logs_.try_emplace(answer.reason, overload_log_interval)
+    .first->second.log(level, "refusing HTTP requests with status 503",
+                       {{"reason", refusal_reason_names.at(index)},
+                        {"path", start_of(asked.path)},
+                        {"answer", start_of(answer.body)}});
 }
 
 void server::pause_accepting() {
@@ -185,15 +263,22 @@ void server::shake_hands() {
 
 void server::sweep() {
   const auto now = clock::now();
-  for (auto next = clients_.begin(); next != clients_.end();) {
-    auto& [id, known] = *next++;
+  // A request that is read here may close another connection.
+  std::vector<std::pair<connection_id, void (connection::*)()>> steps;
+  for (auto& [id, known] : clients_) {
     // After a reload each certificate is verified again, which may take several sweeps. Requests
     // and replies do not rely on this: they check for themselves.
     if (options_.tls && clock::now() < now + tls_slice
         && !known.link.why_distrusted().empty())
-      with_connection(id, &connection::close);
+      steps.emplace_back(id, &connection::close);
     else if (known.link.is_late(now))
-      with_connection(id, &connection::on_deadline);
+      steps.emplace_back(id, &connection::on_deadline);
+  }
+  for (const auto& [id, step] : steps)
+    with_connection(id, step);
+  if (clients_.size() > least_connections) {
+    count_descriptors();
+    free_reserve();
   }
   if (!clients_.empty())
     sweeper_->set(clock::now() + sweep_interval);
@@ -217,7 +302,8 @@ void server::start_query(std::function<reply()> query, const responder& to) {
   } catch (const std::system_error&) {
     // The process has no thread left.
   }
-  to.send(refusal(503, "too many concurrent requests: try again in a second"));
+  to.send(refusal_at_limit(refusal_reason::queries,
+                           "too many concurrent requests: try again in a second"));
 }
 
 responder::responder(server& owner, std::uint64_t connection_id)
@@ -234,6 +320,14 @@ void responder::post(reply answer) const {
 
 void responder::send_result_of(std::function<reply()> query) const {
   server_->start_query(std::move(query), *this);
+}
+
+bool responder::close_longest_idle() const {
+  return server_->close_longest_idle();
+}
+
+void responder::count_refusal(const request& asked, const reply& answer) const {
+  server_->count_refusal(asked, answer);
 }
 
 net::event_loop& responder::loop() const {
@@ -265,6 +359,13 @@ void server::finish_calls(clock::time_point end, bool exits) {
     net::log(net::level::warn, "leaving before all calls over HTTP have their replies: give the "
                                "drain a longer grace period, or the calls a shorter timeout");
   run_on_loop(options_.end_calls);
+}
+
+void server::end_streams() {
+  run_on_loop([this] {
+    for (auto next = clients_.begin(); next != clients_.end();)
+      with_connection((next++)->first, &connection::end_stream);
+  });
 }
 
 void server::close_port() {

@@ -8,6 +8,8 @@
 #include <cstdint>
 #include <functional>
 #include <future>
+#include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <unordered_map>
@@ -17,6 +19,7 @@
 #include "actors/http/server/connection.hpp"
 #include "actors/http/server/handshake_queue.hpp"
 #include "actors/http/server/responder.hpp"
+#include "net/telemetry/log.hpp"
 
 namespace paxtor::http {
 
@@ -25,6 +28,8 @@ inline constexpr std::size_t max_answers = 48;
 /// How long a node that stops is unready before it closes its port, and how long it then waits for
 /// an idle connection to make the call whose response announces the close.
 inline constexpr std::chrono::seconds stop_notice{1};
+/// Between two lines of the log about one limit.
+inline constexpr std::chrono::seconds overload_log_interval{10};
 
 struct server_options : service {
   net::channel listener{};
@@ -32,6 +37,7 @@ struct server_options : service {
   /// second, it has also answered the open ones, and has no timer left.
   net::task refuse_calls = [] {};
   net::task end_calls = [] {};
+  std::shared_ptr<server_counts> counts = std::make_shared<server_counts>();
 };
 
 class server {
@@ -49,10 +55,13 @@ public:
   /// the process `exits`, the port closes first: proxies and clients try the next node after a
   /// refused connection, but not after a 503 to a POST.
   void finish_calls(clock::time_point end, bool exits);
+  /// Ends the streams in order. A signal that ends the process runs no destructor.
+  void end_streams();
 
 private:
   friend class responder;
   using connection_id = std::uint64_t;
+  using by_age = std::set<std::pair<clock::time_point, connection_id>>;
 
   struct client {
     client(server& owner, connection_id id, net::channel socket);
@@ -62,6 +71,8 @@ private:
     usage counted{};
     /// Its place in `evictable_`.
     std::optional<clock::time_point> evictable_since{};
+    /// Its place in `idle_`.
+    std::optional<clock::time_point> idle_since{};
     bool awaits_handshake = false;
     bool is_in_use = false;
   };
@@ -74,7 +85,15 @@ private:
 
   /// False: no client waits, or there is no room for it.
   bool accept_one();
+  [[nodiscard]] bool has_room() const;
   [[nodiscard]] bool make_room();
+  /// False: none has been idle for `idle_gives_way_after`.
+  bool close_longest_idle();
+  void count_descriptors();
+  /// Closes connections that do nothing, until the process has its reserve.
+  void free_reserve();
+  /// Counts and logs `answer` if it is a 503, and `asked` is no probe.
+  void count_refusal(const request& asked, const reply& answer);
   void pause_accepting();
   void shake_hands();
   /// Ends the connections that are late, or no longer trusted.
@@ -96,13 +115,17 @@ private:
   std::optional<net::timer> sweeper_;
   std::unordered_map<connection_id, client> clients_;
   connection_id last_id_ = 0;
-  std::set<std::pair<clock::time_point, connection_id>> evictable_;
+  by_age evictable_;
+  /// Those that were kept open, and are between two requests.
+  by_age idle_;
   /// Since when clients wait in the kernel's queue for want of room.
   std::optional<clock::time_point> full_since_;
   /// While this is not empty, a task for `shake_hands` is posted.
   handshake_queue handshakes_;
   /// Each has a thread of its own. Those that are done go when the next begins.
   std::vector<std::future<void>> queries_;
+  std::map<refusal_reason, net::log_limiter> refusal_logs_;
+  net::log_limiter shortage_log_{overload_log_interval};
 };
 
 } // namespace paxtor::http

@@ -52,6 +52,45 @@ TEST_CASE("http capacity: connections leave the links their descriptors") {
   CHECK(with_file_limit(1024).max_served() == 360);
 }
 
+TEST_CASE("http capacity: half of the spare sockets stand in for idle connections") {
+  const auto may_serve = [](std::size_t served, std::size_t idle) {
+    auto room = with_file_limit(1024);
+    room.update({}, {.served = served, .kept = 288, .idle = idle});
+    return room.may_serve_beside_idle();
+  };
+  CHECK_FALSE(may_serve(360, 0));
+  CHECK(may_serve(360, 1));
+  CHECK_FALSE(may_serve(361, 1));
+  CHECK(may_serve(395, 288));
+  CHECK_FALSE(may_serve(396, 288));
+}
+
+TEST_CASE("http capacity: idle connections leave a reserve, and busy ones a quarter of it") {
+  const auto room_with = [](std::size_t limit, std::size_t sockets, std::size_t free) {
+    paxtor::http::descriptor_room room{limit};
+    for (std::size_t i = 0; i < sockets; ++i)
+      room.on_opened();
+    room.on_counted(free);
+    return room;
+  };
+  for (const std::size_t limit : {1024U, 1U << 20U}) {
+    CHECK_FALSE(room_with(limit, 9, 64).is_short());
+    CHECK(room_with(limit, 9, 63).is_short());
+    CHECK(room_with(limit, 8, 17).may_open());
+    CHECK_FALSE(room_with(limit, 8, 16).may_open());
+  }
+  // A program that takes nearly all descriptors itself still has a server.
+  CHECK_FALSE(room_with(1024, 8, 0).is_short());
+  CHECK(room_with(1024, 7, 0).may_open());
+  CHECK_FALSE(room_with(128, 50, 8).is_short());
+  // A count stops at `enough`, so only a new one may find a shortage.
+  auto room = room_with(1024, 9, room_with(1024, 0, 0).enough());
+  CHECK_FALSE(room.needs_count());
+  while (!room.needs_count())
+    room.on_opened();
+  CHECK_FALSE(room.is_short());
+}
+
 TEST_CASE("call shares: slow keys leave room for the other keys of their host") {
   call_shares shares{max_kept_connections};
   CHECK(fill_key(shares, {1, "first"}) == 3750);

@@ -4,13 +4,16 @@
 #include <deque>
 #include <filesystem>
 #include <future>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <stdexcept>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
+#include <fcntl.h>
 #include <openssl/ssl.h>
 #include <poll.h>
 #include <sys/socket.h>
@@ -47,13 +50,17 @@ public:
     options.access.http_calls = options.keeps_alive = true;
     options.room = http::capacity{sockets};
     options.answer = [this](const auto& asked, const auto& client) { echo(asked, client); };
+    options.counts = counts;
     server.emplace(std::move(options));
   }
 
-  void release() {
+  void release() const {
     const std::lock_guard guard{mutex_};
     for (const auto& client : std::exchange(held_, {}))
       client.post({.body = "wait\n"});
+  }
+  [[nodiscard]] std::uint64_t refusals(http::refusal_reason reason) const {
+    return counts->refused.at(static_cast<std::size_t>(reason));
   }
   void await_requests(int count) const {
     REQUIRE(eventually([&] { return requests == count; }));
@@ -73,12 +80,13 @@ private:
       client.send({.body = asked.body + "\n"});
   }
 
-  std::mutex mutex_;
-  std::vector<http::responder> held_;
+  mutable std::mutex mutex_;
+  mutable std::vector<http::responder> held_;
 
 public:
   std::uint16_t port = 0;
   std::atomic<int> requests = 0;
+  std::shared_ptr<http::server_counts> counts = std::make_shared<http::server_counts>();
   std::optional<http::server> server;
 };
 
@@ -196,31 +204,126 @@ TEST_CASE_FIXTURE(echo_server, "http server: a full one says 503, and still answ
   std::deque<line> pool;
   while (pool.size() < 8)
     REQUIRE(ask(pool.emplace_back(port), "1").header("Connection") == "keep-alive");
-  // Idle pools keep nobody out.
-  CHECK(send_raw(port, call_of("1")).status == 200);
+  for (auto& client : pool)
+    REQUIRE(client.say(call_of("wait")));
   std::deque<line> waiting;
   while (waiting.size() < 2)
     REQUIRE(waiting.emplace_back(port).say(call_of("wait")));
-  await_requests(11);
+  await_requests(18);
 
   std::deque<line> surplus;
   while (surplus.size() < 50)
     REQUIRE(surplus.emplace_back(port).say(call_of("1")));
   for (auto& client : surplus) {
-    const auto refused = next_answer(client);
-    CHECK(refused.status == 503);
-    CHECK(refused.json()["outcome"] == "not_done");
-    CHECK(refused.body.find("ulimit") != std::string::npos);
+    const auto answer = next_answer(client);
+    CHECK(answer.status == 503);
+    CHECK(answer.json()["outcome"] == "not_done");
+    CHECK(answer.body.find("ulimit") != std::string::npos);
   }
   for (const auto* path : {"/livez", "/readyz", "/metrics"})
     CHECK(get(port, path).status == 200);
-  const auto pooled = ask(pool.front(), "2");
-  CHECK(pooled.body == "2\n");
-  CHECK(pooled.header("Connection") == "keep-alive");
+  CHECK(refusals(http::refusal_reason::connections) == 50);
   // Clients that have hung up free their places.
   waiting.clear();
   release();
+  for (auto& client : pool)
+    CHECK(next_answer(client).header("Connection") == "keep-alive");
   CHECK(eventually([&] { return send_raw(port, call_of("1")).status == 200; }));
+}
+
+TEST_CASE_FIXTURE(echo_server, "http server: the longest idle connections give way to new calls") {
+  std::deque<line> pool;
+  while (pool.size() < 8)
+    REQUIRE(ask(pool.emplace_back(port), "1").status == 200);
+  REQUIRE(ask(pool.front(), "1").status == 200);
+  std::this_thread::sleep_for(http::idle_gives_way_after + 100ms);
+  std::deque<line> waiting;
+  const auto add_waiting = [&](std::size_t count) {
+    while (waiting.size() < count)
+      REQUIRE(waiting.emplace_back(port).say(call_of("wait")));
+  };
+  // While there is a place, they stay. A probe needs none.
+  add_waiting(2);
+  await_requests(11);
+  CHECK(get(port, "/livez").status == 200);
+  CHECK(counts->idle_closed == 0);
+  add_waiting(9);
+  await_requests(19);
+  CHECK(counts->idle_closed == 7);
+  for (std::size_t i = 1; i < pool.size(); ++i) {
+    // This is what a client reads whose call has crossed the close.
+    const auto last = next_answer(pool[i]);
+    CHECK(last.status == 408);
+    CHECK(last.json()["outcome"] == "not_done");
+    CHECK(pool[i].ends_within(patience));
+  }
+  CHECK(ask(pool.front(), "2").header("Connection") == "keep-alive");
+  CHECK(refusals(http::refusal_reason::connections) == 0);
+}
+
+TEST_CASE_FIXTURE(echo_server,
+                  "http server: a pool that is in use loses no connection to a crowd") {
+  using clock = http::server::clock;
+  std::deque<line> pool;
+  while (pool.size() < 8)
+    REQUIRE(ask(pool.emplace_back(port), "1").status == 200);
+  // The age of a connection does not count.
+  std::this_thread::sleep_for(http::idle_gives_way_after);
+  const auto used_at = clock::now();
+  for (auto& client : pool)
+    REQUIRE(ask(client, "1").status == 200);
+  std::deque<line> waiting;
+  while (waiting.size() < 3)
+    REQUIRE(waiting.emplace_back(port).say(call_of("wait")));
+  await_requests(19);
+  const auto surplus = send_raw(port, call_of("1", "Connection: close\r\n"));
+  if (clock::now() - used_at >= http::idle_gives_way_after) {
+    MESSAGE("skipped: this machine has let the pool become idle");
+    return;
+  }
+  CHECK(surplus.status == 503);
+  for (auto& client : pool)
+    CHECK(ask(client, "2").header("Connection") == "keep-alive");
+}
+
+TEST_CASE("http server: idle connections give their descriptors to a process that needs them") {
+  const file_limit limit{1024};
+  const echo_server echo{432};
+  std::deque<line> pool;
+  while (pool.size() < 100)
+    REQUIRE(ask(pool.emplace_back(echo.port), "1").status == 200);
+  std::deque<paxtor::net::channel> files;
+  const auto open_file = [&files] {
+    const int fd = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
+    return fd >= 0 && files.emplace_back(fd).fd() >= 0;
+  };
+  SUBCASE("but no more than that") {
+    // The server leaves them alone until they have been idle for a while.
+    while (open_file()) {
+    }
+    REQUIRE(eventually([&] { return echo.counts->idle_closed >= http::descriptor_reserve; }));
+    CHECK(next_answer(pool.front()).status == 408);
+    CHECK(ask(pool[90], "2").status == 200);
+    for (std::size_t i = 0; i < http::descriptor_reserve / 2; ++i)
+      CHECK(open_file());
+  }
+  SUBCASE("and one that is in use is told with its answer") {
+    for (auto& client : pool)
+      REQUIRE(client.say(call_of("wait")));
+    echo.await_requests(200);
+    while (open_file()) {
+    }
+    files.resize(files.size() - 40);
+    line late{echo.port};
+    CHECK(eventually([&] { return ask(late, "1").header("Connection") == "close"; }));
+    echo.release();
+    for (auto& client : pool)
+      CHECK(next_answer(client).status == 200);
+    CHECK(echo.counts->idle_closed == 0);
+    // These clients do not close.
+    CHECK(eventually(
+      [&] { return paxtor::net::free_descriptors(late.fd(), 100) >= http::descriptor_reserve; }));
+  }
 }
 
 TEST_CASE_FIXTURE(echo_server, "http server: silent clients make room, and are told so") {
@@ -231,6 +334,7 @@ TEST_CASE_FIXTURE(echo_server, "http server: silent clients make room, and are t
     silent.emplace_back(port);
   CHECK(get(port, "/livez").status == 200);
   CHECK(next_answer(silent.front()).status == 503);
+  CHECK(refusals(http::refusal_reason::connections) > 0);
   CHECK(ask(silent.back(), "1").status == 200);
   CHECK(ask(pooled, "2").status == 200);
 }
@@ -246,6 +350,7 @@ TEST_CASE("http server: the answers that clients do not read are bounded") {
     REQUIRE(deaf.size() < 40);
   CHECK(deaf.size() > 8);
   CHECK(deaf.back().hear().find("slow clients") != std::string::npos);
+  CHECK(echo.refusals(http::refusal_reason::buffers) == 1);
   CHECK(get(echo.port, "/livez").status == 200);
   CHECK(eventually([&] { return get(echo.port, "/").status == 200; }));
 }

@@ -1,11 +1,14 @@
 // The HTTP door of a node that has certificates.
 
 #include <cstdio>
+#include <optional>
 #include <string>
 
 #include <openssl/ssl.h>
 #include <sys/socket.h>
 
+#include "actors/client/call.hpp"
+#include "actors/node/node.hpp"
 #include "test/actors/authority.hpp"
 #include "test/actors/http/web.hpp"
 
@@ -60,7 +63,64 @@ int asked(std::uint16_t port, const paxtor::net::tls_files& files,
   return status;
 }
 
+/// A client that reads to the end, and knows whether that was in order.
+class tls_client {
+public:
+  tls_client(std::uint16_t port, const paxtor::net::tls_files& files, const std::string& request)
+      : socket_(port) {
+    paxtor::net::block_sigpipe();
+    std::string why;
+    session_ = paxtor::net::make_tls_session(paxtor::net::make_tls_context(files, why).get(),
+                                             socket_.fd(), false);
+    SSL_clear_options(session_.get(), SSL_OP_IGNORE_UNEXPECTED_EOF);
+    std::size_t moved = 0;
+    REQUIRE(SSL_connect(session_.get()) == 1);
+    REQUIRE(SSL_write_ex(session_.get(), request.data(), request.size(), &moved) == 1);
+    REQUIRE(read());
+  }
+
+  [[nodiscard]] bool ends_with_alert() {
+    while (read()) {
+    }
+    return (SSL_get_shutdown(session_.get()) & SSL_RECEIVED_SHUTDOWN) != 0;
+  }
+
+private:
+  bool read() {
+    char bytes[4096];
+    std::size_t moved = 0;
+    return SSL_read_ex(session_.get(), bytes, sizeof(bytes), &moved) == 1;
+  }
+
+  line socket_;
+  paxtor::net::tls_session session_;
+};
+
 } // namespace
+
+TEST_CASE("http, tls: a node that stops ends streams and idle connections with the closure alert") {
+  const authority ca;
+  auto options = with(ca);
+  const std::string events = "GET /api/v1/events HTTP/1.1\r\nHost: localhost\r\n\r\n";
+  SUBCASE("when its actor system ends") {
+    options.http_calls = true;
+    options.tls_names = false;
+    std::optional<web_node> a{options};
+    tls_client stream{a->port, ca.files(), events};
+    tls_client idle{a->port, ca.files(), post_bytes("no/such/call", "")};
+    a.reset();
+    CHECK(stream.ends_with_alert());
+    CHECK(idle.ends_with_alert());
+  }
+  SUBCASE("before a signal ends its process") {
+    const web_node a{options};
+    tls_client stream{a.port, ca.files(), events};
+    const auto leaver = paxtor::detail::call_sender::node_of(a.api);
+    leaver->expect_exit();
+    leaver->finish_clients(std::chrono::steady_clock::now() + patience);
+    CHECK(stream.ends_with_alert());
+  }
+}
 
 TEST_CASE("http, tls: only clients with a certificate of the same authority") {
   const authority ca;

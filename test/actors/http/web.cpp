@@ -128,6 +128,16 @@ double metric_in(const std::string& page, const std::string& series) {
   return at == std::string::npos ? -1 : std::stod(page.substr(at + series.size() + 2));
 }
 
+file_limit::file_limit(rlim_t files) {
+  REQUIRE(::getrlimit(RLIMIT_NOFILE, &before_) == 0);
+  const rlimit lower{files, before_.rlim_max};
+  REQUIRE(::setrlimit(RLIMIT_NOFILE, &lower) == 0);
+}
+
+file_limit::~file_limit() {
+  ::setrlimit(RLIMIT_NOFILE, &before_);
+}
+
 bool listens(std::uint16_t port) {
   const auto fd = connected(port);
   if (fd >= 0)

@@ -8,6 +8,7 @@
 #include <string>
 
 #include <nlohmann/json.hpp>
+#include <sys/resource.h>
 
 #include "test/actors/nodes.hpp"
 
@@ -64,6 +65,18 @@ struct answer {
 
 /// The value of this series on a page of /metrics; -1: there is none.
 [[nodiscard]] double metric_in(const std::string& page, const std::string& series);
+
+/// Lowers the process's limit of open files while it lives.
+class file_limit {
+public:
+  explicit file_limit(rlim_t files);
+  ~file_limit();
+  file_limit(const file_limit&) = delete;
+  file_limit& operator=(const file_limit&) = delete;
+
+private:
+  rlimit before_{};
+};
 
 /// Whether somebody listens there.
 [[nodiscard]] bool listens(std::uint16_t port);

@@ -13,6 +13,7 @@ import resource
 import select
 import signal
 import socket
+import subprocess
 import sys
 import unittest
 from pathlib import Path
@@ -51,7 +52,7 @@ class CrowdTest(unittest.TestCase):
                         "PAXTOR_TTL": "60s", "PAXTOR_LOG_LEVEL": "error"}
         self.node = start(self.cleanup, ["prlimit", f"--nofile={files}", self.paxtor, "node", "--name", "a", "--memory",
                                          "--first-start", "--http", f"127.0.0.1:{self.port}", "--http-calls"],
-                          env=environment)
+                          env=environment | {"PAXTOR_LOG_LEVEL": "warn"}, stderr=subprocess.PIPE)
         self.assertIn("ready:", self.node.stdout.readline())
         self.hosts = {name: start(self.cleanup, [self.shop, "--role=host", "--paxtor.listen=127.0.0.1:0",
                                                  f"--paxtor.name={name}"], env=environment) for name in "xy"}
@@ -127,6 +128,10 @@ class CrowdTest(unittest.TestCase):
         statuses = [read_status(connection) for connection in connections]
         self.assertEqual(set(statuses), {200, 503})
         self.assertGreater(statuses.count(200), 190)
+        self.node.kill()
+        warnings = [line for line in self.node.stderr if "refusing HTTP requests" in line]
+        self.assertIn("reason=calls", warnings[0])
+        self.assertLess(len(warnings), 10)
 
 
 if __name__ == "__main__":
