@@ -51,6 +51,10 @@ caf::behavior bench_account(durable<bench_balance>* self) {
       std::this_thread::sleep_for(audit_time);
       return ++self->edit().income;
     },
+    [=](statement_atom) {
+      std::this_thread::sleep_for(statement_time);
+      return self->state().income;
+    },
     [=](least_lease_atom) {
       return std::int64_t{cluster::of(self->system()).status().lease.left_least.count()};
     },
@@ -80,7 +84,8 @@ caf::behavior bench_purse(caf::event_based_actor* self) {
 void add_bench_account(caf::actor_system_config& config) {
   add_durable_type(config, bench_account_type, bench_account,
                    {.calls = {{"credit", json_call<std::int64_t(once, credit_atom)>},
-                              {"income", json_call<std::int64_t(income_atom)>}}});
+                              {"income", json_call<std::int64_t(income_atom)>},
+                              {"statement", json_call<std::int64_t(statement_atom)>}}});
   add_actor_type(config, bench_purse_type, bench_purse);
 }
 

@@ -33,6 +33,9 @@ using dissolve_atom = paxtor::detail::atom<"dissolve">;
 using audit_atom = paxtor::detail::atom<"audit">;
 using least_lease_atom = paxtor::detail::atom<"leastLease">;
 inline constexpr std::chrono::milliseconds audit_time{2};
+/// (statement_atom) answers as (income_atom), and takes `statement_time`.
+using statement_atom = paxtor::detail::atom<"statement">;
+inline constexpr std::chrono::milliseconds statement_time{100};
 
 void add_bench_account(caf::actor_system_config& config);
 

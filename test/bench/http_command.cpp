@@ -5,6 +5,7 @@
 #include <cmath>
 #include <csignal>
 #include <iostream>
+#include <map>
 #include <memory>
 #include <stdexcept>
 #include <string>
@@ -40,6 +41,8 @@ struct http_bench_args {
   bench_store store;
   double seconds = 2;
   std::vector<std::size_t> connections{1000, 10'000};
+  /// 0: it measures rates and memory.
+  std::size_t overload_clients = 0;
   bool tls = false;
   bool json = false;
 };
@@ -141,23 +144,32 @@ public:
   [[nodiscard]] int fd() const { return socket_.fd(); }
 
   void send(bool saves) {
-    const auto request =
-      path_ + (saves ? "/credit" : "/income")
-      + "?timeout=60s HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
-      + (saves ? "Idempotency-Key: " + std::to_string(++saves_) + "\r\n\r\n" : "\r\n");
+    post(saves ? "credit?timeout=60s" : "income?timeout=60s",
+         saves ? "Idempotency-Key: " + std::to_string(++saves_) + "\r\n" : "");
+  }
+
+  void post(const std::string& call, const std::string& headers = {}) {
+    const auto request = path_ + "/" + call
+                         + " HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
+                         + headers + "\r\n";
     sent_ = clock::now();
     std::size_t moved = 0;
     if (socket_.transmit(request.data(), request.size(), moved) != net::tls_io::moved)
       throw std::runtime_error{"the node has closed a connection"};
   }
 
-  /// Returns the microseconds since `send`. REQUIRES: no other client has saved this account.
-  double receive() {
+  [[nodiscard]] std::string receive_answer() {
     std::string answer;
     std::size_t moved = 0;
     for (char bytes[1024]; !answer.ends_with("}\n"); answer.append(bytes, moved))
       if (socket_.receive(bytes, sizeof(bytes), moved) != net::tls_io::moved)
         throw std::runtime_error{"a call has got no answer"};
+    return answer;
+  }
+
+  /// Returns the microseconds since `send`. REQUIRES: no other client has saved this account.
+  double receive() {
+    const auto answer = receive_answer();
     if (!answer.ends_with("\"reply\":" + std::to_string(saves_) + "}\n"))
       throw std::runtime_error{"a call has a wrong answer: " + answer.substr(answer.find('{'))};
     return micros(clock::now() - sent_);
@@ -233,10 +245,57 @@ nlohmann::json measure_http_rate(http_bench_clients& clients, std::size_t count,
   return row;
 }
 
+/// All clients read one slow account, without an idempotency key. Each calls again when it has any
+/// answer. The time counts from the first call, and so includes the time to notice the overload.
+nlohmann::json measure_http_overload(const http_bench_cluster& cluster, std::size_t count,
+                                     double seconds) {
+  const std::string read = "statement?timeout=2s";
+  http_bench_clients clients;
+  std::vector<pollfd> sockets;
+  while (clients.size() < count)
+    sockets.push_back({clients.emplace_back(cluster, 0).fd(), POLLIN, 0});
+  clients.front().send(false);
+  clients.front().receive();
+  const auto end = clock::now() + std::chrono::duration<double>{seconds};
+  for (auto& client : clients)
+    client.post(read);
+  std::map<int, std::int64_t> by_status;
+  while (clock::now() < end) {
+    ::poll(sockets.data(), count, statement_time.count());
+    for (std::size_t i = 0; i < count && clock::now() < end; ++i) {
+      if (sockets[i].revents == 0)
+        continue;
+      const auto answer = clients[i].receive_answer();
+      const int status = std::stoi(answer.substr(answer.find(' ')));
+      if (status != 200 && status != 503 && status != 504)
+        throw std::runtime_error{"a call has a wrong answer: " + answer.substr(answer.find('{'))};
+      ++by_status[status];
+      clients[i].post(read);
+    }
+  }
+  const double capacity = seconds / std::chrono::duration<double>{statement_time}.count();
+  return {{"clients", count},
+          {"seconds", seconds},
+          {"answered", by_status[200]},
+          {"share_of_capacity", static_cast<double>(by_status[200]) / capacity},
+          {"refused", by_status[503]},
+          {"timed_out", by_status[504]}};
+}
+
+void print_http_overload(const nlohmann::json& row) {
+  table out{{">CLIENTS", ">ANSWERED", ">OF CAPACITY", ">REFUSED", ">TIMED OUT"}};
+  out.add({row["clients"].dump(), row["answered"].dump(),
+           std::to_string(std::llround(100 * row["share_of_capacity"].get<double>())) + " %",
+           row["refused"].dump(), row["timed_out"].dump()});
+  out.print(std::cout);
+}
+
 void print_http_bench(const nlohmann::json& result) {
   const auto rounded = [](double number) { return std::to_string(std::llround(number)); };
   std::cout << result["where"].get<std::string>()
             << "\nstore: " << result["store"].get<std::string>() << "; " << this_machine() << '\n';
+  if (result.contains("overload"))
+    return print_http_overload(result["overload"]);
   table rates{{"CALL", ">CLIENTS", ">CALLS/S", ">P50", ">P99"}};
   for (const auto& row : result["rates"])
     rates.add({row["call"].get<std::string>(), row["clients"].dump(), rounded(row["per_s"]),
@@ -250,25 +309,8 @@ void print_http_bench(const nlohmann::json& result) {
   memory.print(std::cout);
 }
 
-int run_http_bench(http_bench_args args) {
-  std::ranges::sort(args.connections);
-  actors::raise_descriptors();
-  const auto most = http::capacity::for_descriptors(actors::descriptors_beside_links()).max_kept();
-  if (args.connections.back() > most)
-    return complain("a node can keep only " + std::to_string(most)
-                      + " connections here: lower --connections, or raise 'ulimit -Hn' to 20000",
-                    exit_usage);
-  if (actors::find_program("paxtor").empty())
-    return complain("the program paxtor is neither beside this one nor on PATH", exit_not_found);
-  const clean_end clean;
-  const http_bench_cluster cluster{args};
-  net::block_sigpipe();
-  nlohmann::json result{
-    {"where", std::string{"3 voters, 2 hosts and this client, all on this machine, "}
-                + (args.tls ? "with TLS" : "without TLS")},
-    {"machine", this_machine()},
-    {"store", args.store.describe()},
-    {"tls", args.tls}};
+void add_http_rates_and_memory(const http_bench_cluster& cluster, const http_bench_args& args,
+                               nlohmann::json& result) {
   // The accounts start before the memory is read, and the load comes last: it would leave room.
   for (std::size_t account = 0; account < http_bench_accounts; ++account) {
     http_bench_client first{cluster, account};
@@ -286,6 +328,31 @@ int run_http_bench(http_bench_args args) {
   clients.erase(clients.begin() + http_bench_accounts, clients.end());
   for (const auto& [saves, count] : {std::pair{true, 1U}, {true, 32U}, {true, 256U}, {false, 32U}})
     result["rates"].push_back(measure_http_rate(clients, count, saves, args.seconds));
+}
+
+int run_http_bench(http_bench_args args) {
+  std::ranges::sort(args.connections);
+  actors::raise_descriptors();
+  const auto most = http::capacity::for_descriptors(actors::descriptors_beside_links()).max_kept();
+  if ((args.overload_clients > 0 ? args.overload_clients : args.connections.back()) > most)
+    return complain("a node can keep only " + std::to_string(most)
+                      + " connections here: lower --connections, or raise 'ulimit -Hn' to 20000",
+                    exit_usage);
+  if (actors::find_program("paxtor").empty())
+    return complain("the program paxtor is neither beside this one nor on PATH", exit_not_found);
+  const clean_end clean;
+  const http_bench_cluster cluster{args};
+  net::block_sigpipe();
+  nlohmann::json result{
+    {"where", std::string{"3 voters, 2 hosts and this client, all on this machine, "}
+                + (args.tls ? "with TLS" : "without TLS")},
+    {"machine", this_machine()},
+    {"store", args.store.describe()},
+    {"tls", args.tls}};
+  if (args.overload_clients > 0)
+    result["overload"] = measure_http_overload(cluster, args.overload_clients, args.seconds);
+  else
+    add_http_rates_and_memory(cluster, args, result);
   if (args.json)
     std::cout << result.dump() << '\n';
   else
@@ -307,13 +374,20 @@ void add_bench_http(CLI::App& app, command_line& line) {
     ->check(CLI::Range(http_bench_accounts, http::max_kept_connections))
     ->type_name("N,...")
     ->capture_default_str();
+  sub
+    ->add_option("--overload", args->overload_clients,
+                 "in place of all else, let so many clients read one slow key")
+    ->check(CLI::Range(1, 3000))
+    ->type_name("CLIENTS");
   sub->add_flag("--tls", args->tls, "use TLS, for the calls and between the nodes");
   args->store.add_to(*sub);
   sub->add_flag("--json", args->json, "print JSON");
   sub->footer(R"(Each client keeps one connection to a voter, and calls an account of its own.
+With --overload, all read the same one. Its handler sleeps 100 ms, and their timeout is 2 s.
 
-Example:
-  paxtor bench http --store sqlite --tls)");
+Examples:
+  paxtor bench http --store sqlite --tls
+  paxtor bench http --overload 40 --seconds 20)");
   sub->callback([args, &line] { line.chosen = [args] { return run_http_bench(*args); }; });
 }
 

@@ -99,6 +99,15 @@ TEST_CASE("bench: http gives rates and memory, and leaves no files") {
   CHECK(empty(files));
 }
 
+TEST_CASE("bench: http counts the answers of an overloaded key") {
+  const marked mark;
+  const auto result =
+    mark.run({"bench", "http", "--overload", "40", "--seconds", "2", "--json"}, {}, 5 * in_time);
+  REQUIRE_MESSAGE(result.status == 0, result.err);
+  CHECK(result.json()["overload"]["clients"] == 40);
+  CHECK(result.json()["overload"]["share_of_capacity"] <= 1);
+}
+
 TEST_CASE("bench: voters come back and a standby catches up while many locks are held") {
   const marked mark;
   const scratch files;
