@@ -174,7 +174,7 @@ std::shared_ptr<api> door::current_api() const {
 
 void door::answer(request what, const responder& client) {
   const std::string_view path{what.path};
-  if (is_probe(what))
+  if (path == "/livez" || path == "/readyz")
     return answer_probe(what, client);
   if (path == "/metrics")
     return client.send_result_of([this] { return metrics(); });

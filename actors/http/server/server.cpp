@@ -188,7 +188,7 @@ bool server::make_room() {
 
 bool server::close_longest_idle() {
   const auto latest = clock::now() - idle_gives_way_after;
-  for (const auto [since, id] : idle_) {
+  for (const auto& [since, id] : idle_) {
     if (since > latest)
       break;
     // Its next request may have come with this very turn of the loop.
