@@ -62,7 +62,7 @@ set_source_files_properties(libpaxtor/session/wire/versions.cpp PROPERTIES SKIP_
 
 # Floors that share most of their headers are one library, compiled at once: see docs/internals/building.md.
 # Floors 3 and 4: CAF. They take longest, and Ninja starts with what stands first.
-paxtor_library(actors AS node DIR net/telemetry net/caf net/links actors WITHOUT actors/testing CAF
+paxtor_library(actors AS node DIR net/telemetry net/caf net/links actors WITHOUT actors/testing actors/c CAF
                LINK paxtor_transport paxtor_storage
                PRIVATE_LINK spdlog::spdlog prometheus-cpp::core)
 # Where a program that was linked with an installed Paxtor finds its guardian.
@@ -92,6 +92,7 @@ set_target_properties(paxtor_api PROPERTIES EXPORT_NAME paxtor)
 target_link_libraries(paxtor_api INTERFACE paxtor_testing paxtor_actors)
 set(paxtor_legacy_scope GLOBAL)
 include(PaxtorLegacyTargets)
+include(PaxtorC)
 include(PaxtorInstall)
 
 if(PAXTOR_BUILD_TESTS)

@@ -14,7 +14,7 @@ install(TARGETS ${paxtor_libraries} paxtor_api EXPORT paxtor-targets
         LIBRARY DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT library)
 install(EXPORT paxtor-targets NAMESPACE paxtor:: DESTINATION "${paxtor_package_dir}" COMPONENT library)
 install(DIRECTORY libpaxtor/include/paxtor DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}" COMPONENT library
-        FILES_MATCHING PATTERN "*.hpp")
+        FILES_MATCHING PATTERN "*.hpp" PATTERN "*.h")
 install(DIRECTORY docs DESTINATION "${CMAKE_INSTALL_DATADIR}/doc/paxtor" COMPONENT program)
 install(DIRECTORY examples DESTINATION "${CMAKE_INSTALL_DATADIR}/doc/paxtor" COMPONENT library)
 # Whatever the prefix is when it is installed, or where that is moved to.
@@ -22,13 +22,29 @@ cmake_path(APPEND paxtor_programs "$<INSTALL_PREFIX>" "${CMAKE_INSTALL_BINDIR}")
 target_compile_definitions(paxtor_api INTERFACE
   "$<INSTALL_INTERFACE:PAXTOR_PROGRAM_FOLDER=\"${paxtor_programs}\">")
 
+if(NOT PAXTOR_SANITIZE AND NOT PAXTOR_FUZZ)
+  # Programs in any language need it at run time, so it goes with the guardian. A build may leave it out.
+  install(TARGETS paxtor_c paxtor_mutex EXPORT paxtor-c-targets OPTIONAL
+          LIBRARY DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT program NAMELINK_COMPONENT library)
+  install(EXPORT paxtor-c-targets NAMESPACE paxtor:: DESTINATION "${paxtor_package_dir}" COMPONENT library)
+  # Relative paths, so that the prefix can move.
+  set(paxtor_pc_dir "${CMAKE_INSTALL_FULL_LIBDIR}/pkgconfig")
+  file(RELATIVE_PATH paxtor_pc_to_includedir "${paxtor_pc_dir}" "${CMAKE_INSTALL_FULL_INCLUDEDIR}")
+  file(RELATIVE_PATH paxtor_pc_to_datadir "${paxtor_pc_dir}" "${CMAKE_INSTALL_FULL_DATADIR}")
+  configure_file(cmake/paxtor-c.pc.in paxtor-c.pc @ONLY)
+  install(FILES "${PROJECT_BINARY_DIR}/paxtor-c.pc" DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig" COMPONENT library)
+  # No Python looks here: pip installs it from this folder.
+  install(DIRECTORY libpaxtor/python DESTINATION "${CMAKE_INSTALL_DATADIR}/paxtor" COMPONENT program
+          PATTERN __pycache__ EXCLUDE PATTERN README.md EXCLUDE)
+endif()
+
 # vcpkg finds CAF by itself, and allows no absolute path in a package.
 set(paxtor_caf_folder "")
 if(CAF_DIR AND NOT VCPKG_TOOLCHAIN)
   set(paxtor_caf_folder "${CAF_DIR}")
 endif()
 configure_package_config_file(cmake/paxtor-config.cmake.in "${PROJECT_BINARY_DIR}/paxtor-config.cmake"
-                              INSTALL_DESTINATION "${paxtor_package_dir}")
+                              INSTALL_DESTINATION "${paxtor_package_dir}" PATH_VARS CMAKE_INSTALL_LIBDIR)
 # A program that was written for one release works with every later one.
 write_basic_package_version_file("${PROJECT_BINARY_DIR}/paxtor-config-version.cmake"
                                  COMPATIBILITY AnyNewerVersion)

@@ -38,19 +38,19 @@ function(paxtor_unity target)
   endif()
 endfunction()
 
-# paxtor_library(NAME [AS exported name] DIR folders... [WITHOUT folder] [CAF] LINK targets...
+# paxtor_library(NAME [AS exported name] DIR folders... [WITHOUT folders...] [CAF] LINK targets...
 #                [PRIVATE_LINK targets...]): subfolders are included.
 function(paxtor_library name)
-  cmake_parse_arguments(ARG "CAF" "AS;WITHOUT" "DIR;LINK;PRIVATE_LINK" ${ARGN})
+  cmake_parse_arguments(ARG "CAF" "AS" "DIR;WITHOUT;LINK;PRIVATE_LINK" ${ARGN})
   if(NOT ARG_AS)
     set(ARG_AS ${name})
   endif()
   list(TRANSFORM ARG_DIR REPLACE "(.+)" "${PROJECT_SOURCE_DIR}/\\1/*.cpp")
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${ARG_DIR})
-  if(ARG_WITHOUT)
-    file(GLOB_RECURSE others "${PROJECT_SOURCE_DIR}/${ARG_WITHOUT}/*.cpp")
+  foreach(folder IN LISTS ARG_WITHOUT)
+    file(GLOB_RECURSE others "${PROJECT_SOURCE_DIR}/${folder}/*.cpp")
     list(REMOVE_ITEM sources ${others})
-  endif()
+  endforeach()
   add_library(paxtor_${name} ${sources})
   add_library(paxtor::${ARG_AS} ALIAS paxtor_${name})
   set_target_properties(paxtor_${name} PROPERTIES EXPORT_NAME ${ARG_AS} VERSION ${PROJECT_VERSION}

@@ -30,6 +30,13 @@ if(CAF_VERSION VERSION_GREATER_EQUAL 1)
   endif()
 endif()
 
+# It needs no CAF.
+if(TARGET paxtor::mutex)
+  add_executable(example-mutex_election mutex_election.cpp)
+  set_target_properties(example-mutex_election PROPERTIES OUTPUT_NAME mutex_election)
+  target_link_libraries(example-mutex_election PRIVATE paxtor::mutex $<TARGET_NAME_IF_EXISTS:paxtor_options>)
+endif()
+
 # These test a service with doctest, which Paxtor's test kit does not need.
 find_package(doctest QUIET)
 if(doctest_FOUND)

@@ -42,5 +42,7 @@ paxtor_process_program(paxtor-bench SOURCES ${bench} ${nodes} LINK paxtor_proces
 
 paxtor_program(paxtor-clients-bench SOURCES clients_bench.cpp LINK paxtor_tools)
 paxtor_program(paxtor-churn-bench SOURCES churn_bench.cpp LINK paxtor_tools)
-set_target_properties(paxtor-clients-bench paxtor-churn-bench
+paxtor_program(paxtor-threads-bench SOURCES threads_bench.cpp LINK paxtor::mutex paxtor_actors)
+add_dependencies(paxtor-threads-bench paxtor_program) # for threads.py
+set_target_properties(paxtor-clients-bench paxtor-churn-bench paxtor-threads-bench
                       PROPERTIES EXCLUDE_FROM_ALL ON RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/test")

@@ -27,6 +27,9 @@ install(FILES paxtor@.service paxtor-archive.service DESTINATION lib/systemd/sys
 install(FILES sysusers.conf RENAME paxtor.conf DESTINATION lib/sysusers.d COMPONENT program)
 # Below /etc wherever the rest goes, so only packages have it.
 install(FILES paxtor.json DESTINATION /etc/paxtor COMPONENT settings EXCLUDE_FROM_ALL)
+# Debian's Python looks here, so only packages have it.
+install(DIRECTORY "${PROJECT_SOURCE_DIR}/libpaxtor/python/paxtor" DESTINATION lib/python3/dist-packages
+        COMPONENT settings EXCLUDE_FROM_ALL PATTERN __pycache__ EXCLUDE)
 # Debian wants both in each package, under these names.
 set(components program library)
 set(packages paxtor libpaxtor-dev)
@@ -58,14 +61,15 @@ set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PROGRAM_PACKAGE_NAME paxtor)
 set(CPACK_DEBIAN_PROGRAM_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_PROGRAM_DESCRIPTION
-    "The program paxtor: nodes of a cluster, as systemd services, and the commands\nof those who use and operate it.")
+    "The program paxtor: nodes of a cluster, as systemd services, and the commands\nof those who use and operate it. \
+Also the C library and the Python package.")
 set(CPACK_DEBIAN_PROGRAM_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PROGRAM_PACKAGE_CONTROL_EXTRA
     "${CMAKE_CURRENT_SOURCE_DIR}/conffiles;${CMAKE_CURRENT_SOURCE_DIR}/prerm;${CMAKE_CURRENT_SOURCE_DIR}/postinst;\
 ${CMAKE_CURRENT_SOURCE_DIR}/postrm")
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_NAME libpaxtor-dev)
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_SECTION libdevel)
-set(CPACK_DEBIAN_LIBRARY_DESCRIPTION "Headers, static libraries and the CMake package.")
+set(CPACK_DEBIAN_LIBRARY_DESCRIPTION "Headers, static libraries, and the files for CMake and pkg-config.")
 # What paxtor-config.cmake looks for, and the guardian.
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_DEPENDS
     "libcaf-dev, libssl-dev, libsqlite3-dev (>= ${paxtor_oldest_sqlite}), nlohmann-json3-dev, libspdlog-dev, \

@@ -65,7 +65,7 @@ BEGIN {
   rooms["libpaxtor/registry"] = " durable . history locks cells singletons kv machine "
   rooms["libpaxtor/session"] = " wire join voter client durable singleton node "
   rooms["net"] = " transport guardian telemetry caf links "
-  rooms["actors"] = " common config roles durable singleton client guardian node http api testing "
+  rooms["actors"] = " common config roles durable singleton client guardian node http api c testing "
   rooms["actors/http"] = " server routes . "
   rooms["tools"] = " cli certs lock_runner state commands . "
   rooms["tools/state"] = " . mirror archive backup export import "

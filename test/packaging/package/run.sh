@@ -75,6 +75,12 @@ export GUARDIAN=$root/usr/bin/paxtor-guardian
 paxtor lock door --voters "a=$address" -- timeout 20 sh -c \
   'until readlink /proc/[0-9]*/exe | grep -qxF "$GUARDIAN"; do sleep 0.05; done' || fail "paxtor lock ended with $?"
 
+# The Python package finds the library, and that finds the guardian.
+PYTHONPATH=$root/usr/lib/python3/dist-packages PAXTOR_VOTERS=a=$address python3 -c '
+import paxtor
+with paxtor.join() as cluster, cluster.lock("door") as held:
+    assert held.valid' || fail "Python took no lock"
+
 # The archive's unit, with its default for KEEP.
 archive_unit=$root/usr/lib/systemd/system/paxtor-archive.service
 keep=$(sed -n 's/^Environment=KEEP=//p' "$archive_unit")

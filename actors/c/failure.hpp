@@ -1,0 +1,23 @@
+#pragma once
+
+/// \file
+/// An error on its way to the caller of the C interface.
+
+#include <stdexcept>
+#include <string>
+
+#include <caf/error.hpp>
+
+#include <paxtor/paxtor.h>
+
+namespace paxtor::c {
+
+struct failure : std::runtime_error {
+  failure(int code, const std::string& text) : std::runtime_error(text), status(code) {}
+  explicit failure(const caf::error& error);
+
+  /// A status of <paxtor/paxtor.h>.
+  int status;
+};
+
+} // namespace paxtor::c

@@ -1,0 +1,35 @@
+# The C interface: one shared library with all of Paxtor inside, and the target for <paxtor/mutex.hpp>.
+file(GLOB paxtor_c_sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/actors/c/*.cpp")
+if(PAXTOR_SANITIZE OR PAXTOR_FUZZ)
+  # The sanitizers' own objects must be in the program, and only there.
+  add_library(paxtor_c STATIC ${paxtor_c_sources})
+else()
+  add_library(paxtor_c SHARED ${paxtor_c_sources})
+  set(paxtor_c_exports "${PROJECT_SOURCE_DIR}/actors/c/exports.map")
+  # nodelete: a node's threads and the handlers of fork outlive dlclose.
+  target_link_options(paxtor_c PRIVATE "LINKER:--version-script=${paxtor_c_exports}" LINKER:-z,nodelete LINKER:-z,defs)
+  # Every release keeps this SOVERSION.
+  set_target_properties(paxtor_c PROPERTIES SOVERSION 1 LINK_DEPENDS "${paxtor_c_exports}")
+  if(paxtor_caf_type STREQUAL "SHARED_LIBRARY" AND NOT VCPKG_TOOLCHAIN)
+    set_property(TARGET paxtor_c APPEND PROPERTY INSTALL_RPATH "$ORIGIN")
+  endif()
+endif()
+target_link_libraries(paxtor_c PRIVATE "$<BUILD_INTERFACE:paxtor_actors;paxtor_options;OpenSSL::Crypto>")
+target_include_directories(paxtor_c INTERFACE $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/libpaxtor/include>
+                                              $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
+file(RELATIVE_PATH paxtor_libdir_to_bindir "${CMAKE_INSTALL_FULL_LIBDIR}" "${CMAKE_INSTALL_FULL_BINDIR}")
+target_compile_definitions(paxtor_c PRIVATE "PAXTOR_LIBDIR_TO_BINDIR=\"${paxtor_libdir_to_bindir}\"")
+paxtor_precompiled(paxtor_c CAF)
+paxtor_unity(paxtor_c)
+if(NOT PROJECT_IS_TOP_LEVEL)
+  set_property(TARGET paxtor_c PROPERTY EXCLUDE_FROM_ALL ON) # A project that links it still gets it.
+endif()
+
+add_library(paxtor_mutex INTERFACE)
+target_link_libraries(paxtor_mutex INTERFACE paxtor_c)
+target_compile_features(paxtor_mutex INTERFACE cxx_std_20)
+
+foreach(name IN ITEMS c mutex)
+  add_library(paxtor::${name} ALIAS paxtor_${name})
+  set_target_properties(paxtor_${name} PROPERTIES EXPORT_NAME ${name})
+endforeach()

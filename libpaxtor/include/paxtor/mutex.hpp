@@ -1,0 +1,363 @@
+#pragma once
+
+/// \file
+/// Cluster-wide locks for ordinary threads. This header needs only <paxtor/paxtor.h>, and neither
+/// CAF nor JSON: link `paxtor::mutex`. The manual's page is "Locks without actors".
+
+#include <chrono>
+#include <cstdint>
+#include <list>
+#include <mutex>
+#include <optional>
+#include <stdexcept>
+#include <stop_token>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <pthread.h>
+#include <unistd.h>
+
+#include <paxtor/paxtor.h>
+
+namespace paxtor {
+
+/// Every error of this header.
+class lock_error : public std::runtime_error {
+public:
+  lock_error(int code, const char* text) : std::runtime_error(text), code_(code) {}
+
+  /// A status of <paxtor/paxtor.h>, such as PAXTOR_DEADLOCK.
+  [[nodiscard]] int code() const noexcept { return code_; }
+
+private:
+  int code_;
+};
+
+namespace detail {
+
+inline void throw_unless_ok(int status) {
+  if (status != PAXTOR_OK)
+    throw lock_error{status, paxtor_last_error()};
+}
+
+inline const char* c_text(const std::string& text) {
+  if (text.find('\0') != std::string::npos)
+    throw lock_error{PAXTOR_INVALID, "a key, a note or an option has a zero byte: remove it"};
+  return text.c_str();
+}
+
+inline std::vector<const char*> c_texts(const std::vector<std::string>& texts) {
+  std::vector<const char*> result;
+  result.reserve(texts.size() + 1);
+  for (const auto& text : texts)
+    result.push_back(c_text(text));
+  result.push_back(nullptr);
+  return result;
+}
+
+/// Floating point, so that no duration of the caller overflows.
+using c_timeout = std::chrono::duration<double, std::milli>;
+
+inline std::int64_t rounded_up(c_timeout timeout) {
+  if (timeout >= std::chrono::years{100})
+    return PAXTOR_FOREVER;
+  return timeout.count() > 0 ? std::chrono::ceil<std::chrono::milliseconds>(timeout).count() : 0;
+}
+
+/// Releases a request, a lock or an observer.
+struct scoped_handle {
+  scoped_handle() = default;
+  scoped_handle(const scoped_handle&) = delete;
+  scoped_handle& operator=(const scoped_handle&) = delete;
+  ~scoped_handle() {
+    if (value != 0)
+      paxtor_release(value);
+  }
+
+  paxtor_handle value = 0;
+};
+
+} // namespace detail
+
+/// This process's node of the cluster. All threads share one.
+class node {
+public:
+  /// Joins with options such as `{"ttl=5s"}`, and with variables such as PAXTOR_VOTERS.
+  explicit node(const std::vector<std::string>& options = {}) {
+    detail::throw_unless_ok(paxtor_join(detail::c_texts(options).data(), &handle_));
+  }
+  node(const node&) = delete;
+  node& operator=(const node&) = delete;
+  ~node() { leave(); }
+
+  /// Waiting threads get PAXTOR_NOT_JOINED. Held locks stay valid until they are unlocked.
+  void leave() const noexcept { paxtor_leave(handle_); }
+
+  /// For the functions of <paxtor/paxtor.h>.
+  [[nodiscard]] paxtor_handle native_handle() const noexcept { return handle_; }
+
+private:
+  paxtor_handle handle_ = 0;
+};
+
+/// <paxtor/paxtor.h> describes these options.
+struct mutex_options {
+  bool strict = false;
+  std::string note{};
+  std::uint32_t holders = 1;
+  std::chrono::milliseconds lock_delay{0};
+  std::vector<std::string> more_keys{};
+  bool json_keys = false;
+};
+
+/// A lock of the whole cluster, with the interface of `std::shared_timed_mutex`. Threads may share
+/// one object, or have one each for the same key. A lock belongs to the thread that took it.
+///
+/// If the node loses the cluster, the holder must unlock before the lease ends, or the process
+/// exits with status 70. So long work checks `valid` or the stop token.
+class mutex {
+public:
+  mutex(const node& member, std::string key, mutex_options options = {})
+      : node_(member.native_handle()), key_(std::move(key)), options_(std::move(options)) {}
+  mutex(const mutex&) = delete;
+  mutex& operator=(const mutex&) = delete;
+  /// A lock that is still held stays held, because its thread may still rely on it.
+  ~mutex() = default;
+
+  /// ERRORS: PAXTOR_DEADLOCK if this thread holds the key already, through any mutex of this node.
+  void lock() { detail::throw_unless_ok(acquire(options_.holders, PAXTOR_FOREVER)); }
+  /// False: a stop was requested, and nothing is held.
+  [[nodiscard]] bool lock(const std::stop_token& cancel) {
+    const int status = acquire(options_.holders, PAXTOR_FOREVER, cancel);
+    return status != PAXTOR_PENDING && is_acquired(status);
+  }
+  [[nodiscard]] bool try_lock() { return is_acquired(acquire(options_.holders, 0)); }
+  [[nodiscard]] bool try_lock_for(detail::c_timeout timeout) {
+    return is_acquired(acquire(options_.holders, detail::rounded_up(timeout)));
+  }
+  template <class Clock, class Duration>
+  [[nodiscard]] bool try_lock_until(const std::chrono::time_point<Clock, Duration>& deadline) {
+    return try_lock_for(time_until(deadline));
+  }
+
+  /// Does nothing in a child of `fork`. ERRORS: PAXTOR_INVALID unless this thread has locked it.
+  void unlock() {
+    if (is_forked())
+      return;
+    std::list<holding> mine;
+    {
+      const std::lock_guard guard{holdings_mutex_};
+      mine.splice(mine.end(), holdings_, own_holding());
+    }
+    // First, so that no token says "held" while the next holder runs.
+    mine.front().stop.request_stop();
+    paxtor_release(mine.front().lock);
+    if (mine.front().watcher)
+      ::pthread_join(*mine.front().watcher, nullptr);
+  }
+
+  /// The same for a reader.
+  void lock_shared() { detail::throw_unless_ok(acquire(PAXTOR_SHARED, PAXTOR_FOREVER)); }
+  [[nodiscard]] bool try_lock_shared() { return is_acquired(acquire(PAXTOR_SHARED, 0)); }
+  [[nodiscard]] bool try_lock_shared_for(detail::c_timeout timeout) {
+    return is_acquired(acquire(PAXTOR_SHARED, detail::rounded_up(timeout)));
+  }
+  template <class Clock, class Duration>
+  [[nodiscard]] bool
+  try_lock_shared_until(const std::chrono::time_point<Clock, Duration>& deadline) {
+    return try_lock_shared_for(time_until(deadline));
+  }
+  void unlock_shared() { unlock(); }
+
+  /// True while this thread holds the lock and has not lost it.
+  [[nodiscard]] bool valid() const {
+    if (is_forked())
+      return false;
+    const std::lock_guard guard{holdings_mutex_};
+    const auto mine = find_own_holding();
+    return mine != holdings_.end() && paxtor_check(mine->lock) == PAXTOR_OK;
+  }
+
+  /// The fencing token of this thread's lock. ERRORS, here and below: PAXTOR_INVALID unless this
+  /// thread has locked it; PAXTOR_FORKED.
+  [[nodiscard]] std::uint64_t token() const {
+    paxtor_grant grant{sizeof(paxtor_grant), 0, 0, 0};
+    detail::throw_unless_ok(paxtor_read_grant(native_handle(), 0, &grant));
+    return grant.token;
+  }
+
+  /// Its stop is requested when this thread's lock is lost or unlocked. Any thread may use the
+  /// token. The first call for a lock starts a thread, which runs the stop callbacks at a loss.
+  [[nodiscard]] std::stop_token get_stop_token() {
+    refuse_if_forked();
+    const std::lock_guard guard{holdings_mutex_};
+    auto& mine = *own_holding();
+    if (!mine.watcher)
+      mine.watcher = start_watcher(mine);
+    return mine.stop.get_token();
+  }
+
+  /// This thread's lock, for `paxtor_descriptor` and `paxtor_read_grant`. Do not release it.
+  [[nodiscard]] paxtor_handle native_handle() const {
+    refuse_if_forked();
+    const std::lock_guard guard{holdings_mutex_};
+    return own_holding()->lock;
+  }
+
+private:
+  struct holding {
+    /// As `paxtor_lock_options::caller`.
+    std::uint64_t thread = 0;
+    paxtor_handle lock = 0;
+    std::stop_source stop{};
+    /// No `std::thread`, whose destructor would abort a child of `fork`.
+    std::optional<pthread_t> watcher{};
+  };
+
+  /// Unlike a `pthread_t`, it does not pass to the next thread when one ends.
+  static std::uint64_t this_thread() { return static_cast<std::uint64_t>(::gettid()); }
+
+  template <class Clock, class Duration>
+  static detail::c_timeout time_until(const std::chrono::time_point<Clock, Duration>& deadline) {
+    return detail::c_timeout{deadline.time_since_epoch()}
+           - detail::c_timeout{Clock::now().time_since_epoch()};
+  }
+
+  static bool is_acquired(int status) {
+    if (status == PAXTOR_BUSY || status == PAXTOR_TIMED_OUT)
+      return false;
+    detail::throw_unless_ok(status);
+    return true;
+  }
+
+  static pthread_t start_watcher(const holding& watched) {
+    const auto watch = [](void* copy) -> void* {
+      auto* lost = static_cast<holding*>(copy);
+      paxtor_wait_lost(lost->lock, PAXTOR_FOREVER);
+      lost->stop.request_stop();
+      delete lost;
+      return nullptr;
+    };
+    auto* copy = new holding{watched};
+    pthread_t watcher{};
+    if (::pthread_create(&watcher, nullptr, watch, copy) == 0)
+      return watcher;
+    delete copy;
+    throw lock_error{PAXTOR_CANNOT_OPEN, "cannot start a thread: raise the process limit"};
+  }
+
+  /// A child must ask this before it takes `holdings_mutex_`, which a lost thread may have had.
+  [[nodiscard]] bool is_forked() const { return paxtor_check(node_) == PAXTOR_FORKED; }
+
+  void refuse_if_forked() const {
+    if (is_forked())
+      detail::throw_unless_ok(PAXTOR_FORKED);
+  }
+
+  [[nodiscard]] std::list<holding>::iterator find_own_holding() const {
+    const auto thread = this_thread();
+    auto next = holdings_.begin();
+    while (next != holdings_.end() && next->thread != thread)
+      ++next;
+    return next;
+  }
+
+  [[nodiscard]] std::list<holding>::iterator own_holding() const {
+    const auto mine = find_own_holding();
+    if (mine == holdings_.end())
+      throw lock_error{PAXTOR_INVALID, "this thread has not locked the mutex"};
+    return mine;
+  }
+
+  /// Returns PAXTOR_PENDING if it was cancelled.
+  int acquire(std::uint32_t holders, std::int64_t timeout_ms, const std::stop_token& cancel = {}) {
+    if (holders == 0)
+      throw lock_error{PAXTOR_INVALID, "holders is 0: use 1 to 4096"};
+    const auto more_keys = detail::c_texts(options_.more_keys);
+    paxtor_lock_options options{};
+    options.size = sizeof options;
+    options.flags =
+      (options_.strict ? PAXTOR_STRICT : 0U) | (options_.json_keys ? PAXTOR_JSON_KEYS : 0U);
+    options.holders = holders;
+    options.lock_delay_ms = options_.lock_delay.count();
+    options.caller = this_thread();
+    options.note = detail::c_text(options_.note);
+    options.more_keys = more_keys.data();
+    detail::scoped_handle request;
+    int status = paxtor_request(node_, detail::c_text(key_), timeout_ms, &options, &request.value);
+    if (status != PAXTOR_OK)
+      return status;
+    {
+      const std::stop_callback withdraw{cancel, [&request] { paxtor_release(request.value); }};
+      status = paxtor_wait(request.value, PAXTOR_FOREVER);
+    }
+    // The callback may have released the lock right after its grant.
+    if (cancel.stop_requested())
+      return PAXTOR_PENDING;
+    if (status == PAXTOR_OK) {
+      const std::lock_guard guard{holdings_mutex_};
+      holdings_.push_front({options.caller, request.value});
+      request.value = 0;
+    }
+    return status;
+  }
+
+  paxtor_handle node_;
+  std::string key_;
+  mutex_options options_;
+  mutable std::mutex holdings_mutex_;
+  /// The newest first. A semaphore or a reader can have several, also of one thread.
+  mutable std::list<holding> holdings_;
+};
+
+/// Reports who holds a key: once now, and after each change. One thread uses it at a time.
+class observer {
+public:
+  struct holder {
+    std::string node;
+    std::string note;
+    std::uint64_t token = 0;
+    std::uint32_t slot = 0;
+  };
+
+  struct report {
+    /// False: the node cannot reach the cluster, and `holders` are the last that it knew.
+    bool current = false;
+    /// The oldest first.
+    std::vector<holder> holders;
+  };
+
+  /// `flags` is 0 or PAXTOR_JSON_KEYS.
+  observer(const node& member, const std::string& key, std::uint32_t flags = 0) {
+    detail::throw_unless_ok(
+      paxtor_observe(member.native_handle(), detail::c_text(key), flags, &handle_.value));
+  }
+
+  /// Waits for a report that it has not returned yet. Empty: none came within the timeout.
+  /// ERRORS: PAXTOR_NOT_JOINED, also if the node leaves meanwhile.
+  [[nodiscard]] std::optional<report> next(detail::c_timeout timeout = detail::c_timeout::max()) {
+    const int status = paxtor_wait(handle_.value, detail::rounded_up(timeout));
+    if (status == PAXTOR_PENDING)
+      return std::nullopt;
+    detail::throw_unless_ok(status);
+    report result;
+    paxtor_holder read{};
+    read.size = sizeof read;
+    for (std::uint32_t index = 0;; ++index) {
+      detail::throw_unless_ok(paxtor_read_holder(handle_.value, index, &read));
+      result.current = read.current != 0;
+      if (index >= read.count)
+        return result;
+      result.holders.push_back({read.node, read.note, read.token, read.slot});
+    }
+  }
+
+  /// For `paxtor_descriptor`. Do not release it.
+  [[nodiscard]] paxtor_handle native_handle() const noexcept { return handle_.value; }
+
+private:
+  detail::scoped_handle handle_;
+};
+
+} // namespace paxtor

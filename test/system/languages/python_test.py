@@ -1,0 +1,320 @@
+"""Tests the Python package. Usage: python_test.py PAXTOR LIBRARY [CLASS...]"""
+
+import asyncio
+import ctypes
+import gc
+import math
+import os
+import select
+import signal
+import subprocess
+import sys
+import tempfile
+import textwrap
+import unittest
+import warnings
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from harness import PATIENCE, ROOT, Child, Voter, await_waiter, eventually, use_build
+
+sys.path.insert(0, str(ROOT / "libpaxtor/python"))
+import paxtor  # noqa: E402
+
+
+def script(text):
+    return Child(sys.executable, "-u", "-c", "import asyncio, os, sys, threading, paxtor\n" + textwrap.dedent(text))
+
+
+def descriptors():
+    return len(os.listdir("/proc/self/fd"))
+
+
+class WithVoter(unittest.TestCase):
+    # So long that only a release or the guardian frees a lock in time.
+    ttl = "60s"
+
+    def setUp(self):
+        self.voter = Voter("--ttl", self.ttl)
+        self.addCleanup(self.voter.__exit__, None, None, None)
+        os.environ.update(PAXTOR_VOTERS=self.voter.voters, PAXTOR_TTL=self.ttl)
+
+    def join(self, **options):
+        cluster = paxtor.join(**options)
+        self.addCleanup(cluster.leave)
+        return cluster
+
+    def assert_taken(self, cluster, key):
+        self.assertRaises(paxtor.TimedOut, cluster.lock(key, timeout=0.05).acquire)
+
+    def assert_free(self, cluster, key):
+        cluster.lock(key, timeout=30).acquire().release()
+
+
+class Locks(WithVoter):
+    def test_threads_count_under_one_shared_lock(self):
+        lock = self.join().lock("counter")
+        tokens = []
+
+        def count(_):
+            with lock as held:
+                seen = len(tokens)
+                held.wait_lost(0.001)
+                tokens[seen:] = [held.token]
+
+        with ThreadPoolExecutor(8) as pool:
+            list(pool.map(count, range(40)))
+        self.assertEqual(len(tokens), 40)
+        self.assertEqual(tokens, sorted(set(tokens)))
+
+    def test_a_held_lock_and_its_release(self):
+        cluster = self.join()
+        before = descriptors()
+        with self.assertRaises(KeyError), cluster.lock("k") as held:
+            self.assertTrue(held.valid)
+            held.check()
+            self.assertTrue(1 < held.time_left <= 60)
+            self.assertFalse(held.wait_lost(0.06))
+            self.assertEqual(select.select([held, held], [], [], 0)[0], [])
+            self.assertRaises((paxtor.Busy, paxtor.TimedOut), cluster.lock("k", timeout=-1).acquire)
+            self.assert_taken(cluster, "k")
+            raise KeyError
+        self.assertEqual((held.valid, held.time_left, held.wait_lost()), (False, 0, True))
+        self.assertRaises(paxtor.Invalid, held.check)
+        self.assertRaises(paxtor.Invalid, held.release)
+        self.assertLessEqual(descriptors(), before)
+        with cluster.lock("k", strict=True, timeout=math.inf) as held:
+            self.assertEqual(held.time_left, math.inf)
+            held.release()
+
+    def test_keys_are_those_of_the_shell(self):
+        cluster = self.join()
+        with cluster.lock("größe", 42, ["invoice", 7]):
+            for key in ("größe", "42", '["invoice",7]'):
+                done = subprocess.run(["paxtor", "lock", key, "--timeout", "50ms", "--", "true"], capture_output=True)
+                self.assertEqual(done.returncode, 75, done.stderr)
+            self.assert_free(cluster, "42")
+
+    def test_semaphores_and_readers(self):
+        cluster = self.join()
+        with cluster.lock("a", holders=2) as first, cluster.lock("z", "a", holders=2) as second:
+            self.assertEqual((first.slots, second.slots), ((0,), (0, 1)))
+            self.assertRaises(paxtor.TimedOut, cluster.lock("a", holders=2, timeout=0.05).acquire)
+        reading = cluster.lock("r", holders=paxtor.SHARED)
+        with reading as outer:
+            with reading as inner:
+                self.assert_taken(cluster, "r")
+            self.assertEqual((outer.valid, inner.valid), (True, False))
+
+    def test_misuse_raises(self):
+        cluster = self.join()
+        for keys, options in [([b"bytes"], {}), ([math.nan], {}), (["k" * 5000], {}), (["k"], {"note": "a\0b"}),
+                              (["k"], {"holders": 0}), (["k"], {"holders": 2**64 + 1}), (["k"], {"lock_delay": 601}),
+                              (["k"], {"lock_delay": -1}), (["k"], {"timeout": math.nan})]:
+            with self.subTest(keys=keys, options=options), self.assertRaises(paxtor.Invalid):
+                cluster.lock(*keys, **options).acquire()
+        with cluster.lock("k"), self.assertRaises(paxtor.Deadlock), cluster.lock("k", timeout=PATIENCE):
+            pass
+        self.assertRaisesRegex(paxtor.Invalid, "ttl", paxtor.join, tll="5s")
+        with self.assertRaises(paxtor.Error) as caught:
+            paxtor.join(data_dir=Path(__file__, "data"))
+        self.assertEqual((type(caught.exception), caught.exception.code), (paxtor.Error, 10))
+
+    def test_options_of_each_type(self):
+        with tempfile.TemporaryDirectory() as folder:
+            with paxtor.join(voters=[self.voter.voters], guardian=False, capacity=3, data_dir=Path(folder, "data")):
+                self.assertTrue(Path(folder, "data").is_dir())
+
+    def test_the_garbage_collector_releases_no_lock_but_ends_an_unused_node(self):
+        cluster = self.join()
+        with warnings.catch_warnings(record=True) as warned:
+            warnings.simplefilter("always")
+            paxtor.join(name="dropped").lock("k").acquire()
+            gc.collect()
+        self.assertIn("stays held", str(warned[0].message))
+        self.assert_taken(cluster, "k")
+        paxtor.join(name="unused")
+        self.join(name="unused")
+
+    def test_leave_ends_waits_and_loops(self):
+        cluster = self.join()
+        with ThreadPoolExecutor() as pool, cluster.lock("k") as held:
+            reports = pool.submit(list, cluster.observe("k"))
+            waiter = pool.submit(cluster.lock("k").acquire)
+            await_waiter("k")
+            cluster.leave()
+            self.assertRaises(paxtor.NotJoined, waiter.result, PATIENCE)
+            reports.result(PATIENCE)
+            self.assertTrue(held.valid)
+
+    def test_an_observer_sees_the_leader(self):
+        cluster = self.join(name="here")
+        with cluster.observe("leader") as observer:
+            self.assertEqual(next(report for report in observer if report.current), (True, ()))
+            self.assertIsNone(observer.next(0.06))
+            with cluster.lock("leader", note="höst:80") as held:
+                self.assertEqual(select.select([observer], [], [], PATIENCE)[0], [observer])
+                self.assertEqual(observer.next(0), (True, (paxtor.Holder("here", "höst:80", held.token, 0),)))
+        self.assertEqual(list(observer), [])
+
+    def test_asyncio(self):
+        cluster = self.join()
+        lock = cluster.lock("k")
+        tokens = []
+
+        async def count():
+            async with lock as held:
+                seen = len(tokens)
+                await asyncio.sleep(0)
+                tokens[seen:] = [held.token]
+
+        async def main():
+            before = descriptors()
+            await asyncio.gather(*(count() for _ in range(20)))
+            async with lock as held:
+                lost = asyncio.create_task(held.lost())
+                with self.assertRaises(asyncio.TimeoutError):
+                    await asyncio.wait_for(lock.acquire_async(), 0.05)
+                with self.assertRaises(paxtor.Deadlock):
+                    async with cluster.lock("k", timeout=PATIENCE):
+                        pass
+                async for report in cluster.observe("k"):
+                    if report.holders and report.holders[0].token == held.token:
+                        break
+                self.assertFalse(lost.done())
+            await asyncio.wait_for(lost, PATIENCE)
+            self.assertLessEqual(descriptors(), before)
+
+        asyncio.run(main())
+        self.assertEqual(len(tokens), 20)
+        self.assert_free(cluster, "k")
+
+
+class Processes(WithVoter):
+    def test_ctrl_c_ends_a_wait_and_withdraws_it(self):
+        cluster = self.join()
+        held = cluster.lock("k").acquire()
+        with script("""
+            import signal
+            signal.signal(signal.SIGINT, signal.default_int_handler)
+            cluster = paxtor.join()
+            try:
+                cluster.lock("k").acquire()
+            except KeyboardInterrupt as kept:
+                print("interrupted")
+                input()""") as child:
+            await_waiter("k")
+            child.send_signal(signal.SIGINT)
+            self.assertEqual(child.line(), "interrupted")
+            held.release()
+            self.assert_free(cluster, "k")
+
+    def test_ctrl_c_ends_a_join(self):
+        self.voter.send_signal(signal.SIGSTOP)
+        with script("""
+            import signal
+            signal.signal(signal.SIGINT, signal.default_int_handler)
+            sys.stderr = open(os.devnull, "w")
+            paxtor.join(join_timeout="1h")""") as child:
+            eventually(lambda: len(os.listdir(f"/proc/{child.pid}/task")) > 8, "it joins")
+            child.send_signal(signal.SIGINT)
+            self.assertEqual(child.wait(PATIENCE), -signal.SIGINT)
+
+    def test_the_end_of_a_process_frees_its_locks_at_once(self):
+        cluster = self.join()
+        for end, status in [("sys.exit(3)", 3), ("os.kill(os.getpid(), 9)", -9)]:
+            with self.subTest(end), script(f"""
+                cluster = paxtor.join()
+                held = cluster.lock("k", strict=True).acquire()
+                threading.Thread(target=cluster.lock("k").acquire, daemon=True).start()
+                {end}""") as child:
+                self.assertEqual(child.wait(PATIENCE), status)
+                self.assert_free(cluster, "k")
+
+    def test_a_lock_delay_follows_a_death_and_no_release(self):
+        cluster = self.join()
+        with script("""
+            cluster = paxtor.join()
+            with cluster.lock("released", lock_delay=600):
+                pass
+            with cluster.lock("k", lock_delay=600), cluster.lock("plain"):
+                os._exit(0)""") as child:
+            self.assertEqual(child.wait(PATIENCE), 0)
+        self.assert_free(cluster, "released")
+        self.assert_free(cluster, "plain")
+        self.assert_taken(cluster, "k")
+
+    def test_a_child_of_fork_is_told_and_frees_nothing(self):
+        with script("""
+            cluster = paxtor.join()
+            with cluster.lock("k") as held:
+                if os.fork() == 0:
+                    for call in (held.check, cluster.lock("other").acquire, paxtor.join):
+                        try:
+                            call()
+                        except paxtor.Forked:
+                            print("told", end=" ")
+                    print(held.valid, held.wait_lost())
+                    held.release()
+                    sys.exit(5)
+                print(os.waitstatus_to_exitcode(os.wait()[1]), held.valid)
+                input()""") as child:
+            self.assertEqual(child.line(), "told told told False True")
+            self.assertEqual(child.line(), "5 True")
+            self.assert_taken(self.join(), "k")
+
+    def test_each_worker_of_a_pre_forking_server_joins(self):
+        with script("""
+            paxtor.join().leave()
+            for worker in range(3):
+                if os.fork() == 0:
+                    with paxtor.join() as cluster, cluster.lock("k") as held:
+                        os.write(1, f"{held.token}\\n".encode())
+                    sys.exit()
+            print([os.wait()[1] for worker in range(3)])""") as child:
+            tokens = [int(child.line()) for _ in range(3)]
+            self.assertEqual(tokens, sorted(set(tokens)))
+            self.assertEqual(child.line(), "[0, 0, 0]")
+
+
+class Outage(WithVoter):
+    ttl = "8s"
+
+    def test_holders_that_let_go_live_and_the_others_are_ended(self):
+        polite = """
+            cluster = paxtor.join(log_level="off")
+            with cluster.lock("{key}") as held:
+                print("held")
+                {wait}
+                try:
+                    held.check()
+                except paxtor.OwnershipLost:
+                    print("lost")
+            with cluster.lock("{key}") as again:
+                print(again.token > held.token)"""
+        with (script(polite.format(key="thread", wait="held.wait_lost()")) as thread,
+              script(polite.format(key="task", wait="asyncio.run(held.lost())")) as task,
+              script("""
+                with paxtor.join(log_level="off").lock("stubborn"):
+                    print("held")
+                    input()""") as stubborn,
+              script("""
+                with paxtor.join(log_level="off").lock("strict", strict=True) as held:
+                    print("held")
+                    input()
+                    print(held.valid)""") as strict):
+            self.assertEqual([child.line() for child in (thread, task, stubborn, strict)], ["held"] * 4)
+            self.voter.send_signal(signal.SIGSTOP)
+            self.assertEqual([thread.line(), task.line()], ["lost", "lost"])
+            self.assertEqual(stubborn.wait(PATIENCE), 70)
+            self.voter.send_signal(signal.SIGCONT)
+            self.assertEqual([thread.line(), task.line()], ["True", "True"])
+            strict.stdin.write(b"\n")
+            self.assertEqual(strict.line(), "True")
+
+
+if __name__ == "__main__":
+    use_build(*sys.argv[1:3])
+    # The linker has read LD_LIBRARY_PATH already. It finds a loaded library by its name.
+    ctypes.CDLL(sys.argv[2])
+    unittest.main(argv=[sys.argv[0], *sys.argv[3:]])

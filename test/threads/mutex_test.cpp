@@ -1,0 +1,163 @@
+#include <array>
+#include <latch>
+#include <mutex>
+#include <shared_mutex>
+
+#include "test/threads/support.hpp"
+
+namespace paxtor::thread_tests::of_mutex {
+
+using namespace std::chrono_literals;
+
+constexpr std::chrono::milliseconds patience{patience_ms};
+
+bool is_free(const node& member, const std::string& key, std::chrono::milliseconds timeout) {
+  return on_other_thread([&] {
+    mutex probe{member, key};
+    return std::unique_lock{probe, timeout}.owns_lock();
+  });
+}
+
+TEST_CASE("mutex: threads share one, and scoped_lock takes two") {
+  const node member{alone()};
+  mutex first{member, "a"};
+  int counter = 0;
+  const auto count = [&] {
+    for (int round = 0; round < 10; ++round) {
+      const std::scoped_lock guard{first};
+      const int seen = counter;
+      CHECK(first.valid());
+      counter = seen + 1;
+    }
+  };
+  { const std::array threads{std::jthread{count}, std::jthread{count}, std::jthread{count}}; }
+  CHECK(counter == 30);
+  mutex second{member, "b"};
+  const std::scoped_lock both{first, second};
+  CHECK(first.token() != second.token());
+}
+
+TEST_CASE("mutex: timeouts pass, and the longest ones do not overflow") {
+  const node member{alone()};
+  mutex door{member, "k"};
+  std::unique_lock guard{door, std::chrono::hours::max()};
+  REQUIRE(guard.owns_lock());
+  std::jthread{[&] {
+    const auto begun = std::chrono::steady_clock::now();
+    CHECK_FALSE(door.try_lock_until(begun + 100ms));
+    CHECK(std::chrono::steady_clock::now() >= begun + 99ms);
+    CHECK_FALSE(door.try_lock());
+    CHECK_FALSE(door.try_lock_for(-1ms));
+    CHECK_FALSE(door.try_lock_until(std::chrono::system_clock::time_point::min()));
+    CHECK_FALSE(door.try_lock_shared());
+    CHECK_FALSE(door.try_lock_shared_until(std::chrono::system_clock::now() + 1ms));
+  }}.join();
+  guard.unlock();
+  CHECK(guard.try_lock_until(std::chrono::steady_clock::time_point::max()));
+}
+
+TEST_CASE("mutex: readers and a semaphore's holders each have their own lock") {
+  const node member{alone()};
+  mutex table{member, "table"};
+  {
+    const std::shared_lock reading{table};
+    CHECK(on_other_thread([&] { return std::shared_lock{table, patience}.owns_lock(); }));
+    CHECK(table.valid());
+    CHECK_FALSE(is_free(member, "table", 0ms));
+  }
+  CHECK(is_free(member, "table", patience));
+  mutex pool{member, "pool", {.note = "n", .holders = 2, .more_keys = {"tap", "drain"}}};
+  const std::scoped_lock first{pool};
+  const auto token = pool.token();
+  {
+    const std::scoped_lock second{pool};
+    CHECK(pool.token() > token);
+    CHECK_FALSE(pool.try_lock());
+  }
+  CHECK(pool.token() == token);
+  CHECK_FALSE(is_free(member, "drain", 0ms));
+  mutex number{member, "\"pool\"", {.json_keys = true}};
+  CHECK_FALSE(number.try_lock());
+}
+
+TEST_CASE("mutex: misuse throws, and leaves the lock with its holder") {
+  const node member{alone()};
+  mutex door{member, "k"};
+  mutex same_key{member, "k"};
+  CHECK(thrown_by([&] { door.unlock(); }) == PAXTOR_INVALID);
+  const std::scoped_lock guard{door};
+  CHECK(thrown_by([&] { door.lock(); }) == PAXTOR_DEADLOCK);
+  CHECK(thrown_by([&] { same_key.lock(); }) == PAXTOR_DEADLOCK);
+  std::jthread{[&] {
+    CHECK_FALSE(door.valid());
+    CHECK(thrown_by([&] { door.unlock(); }) == PAXTOR_INVALID);
+    CHECK(thrown_by([&] { (void)door.token(); }) == PAXTOR_INVALID);
+    CHECK(thrown_by([&] { (void)door.get_stop_token(); }) == PAXTOR_INVALID);
+  }}.join();
+  CHECK(thrown_by([&] { mutex{member, std::string{"a\0b", 3}}.lock(); }) == PAXTOR_INVALID);
+  CHECK(thrown_by([&] { mutex{member, "a", {.holders = 0}}.lock(); }) == PAXTOR_INVALID);
+  CHECK(thrown_by([&] { mutex{member, "a", {.lock_delay = 1h}}.lock(); }) == PAXTOR_INVALID);
+  CHECK(holds_in_child([&] {
+    door.unlock();
+    return !door.valid() && thrown_by([&] { (void)door.token(); }) == PAXTOR_FORKED
+           && thrown_by([&] { door.lock(); }) == PAXTOR_FORKED;
+  }));
+  CHECK(door.valid());
+  CHECK_FALSE(is_free(member, "k", 0ms));
+}
+
+TEST_CASE("mutex: a stop token ends a wait, and so does leave") {
+  const node member{alone()};
+  mutex door{member, "k"};
+  REQUIRE(door.lock(std::stop_token{}));
+  for (int round = 0; round < 20; ++round) {
+    std::latch started{1};
+    const std::jthread waiter{[&](const std::stop_token& cancel) {
+      started.count_down();
+      CHECK_FALSE(door.lock(cancel));
+      CHECK_FALSE(door.valid());
+    }};
+    started.wait();
+  }
+  door.unlock();
+  const std::scoped_lock guard{door};
+  const std::jthread waiter{
+    [&] { CHECK(thrown_by([&] { (void)door.try_lock_for(patience); }) == PAXTOR_NOT_JOINED); }};
+  member.leave();
+  CHECK(door.valid());
+}
+
+TEST_CASE("mutex: its stop token stops at an unlock, and when the cluster is lost") {
+  const two_nodes cluster;
+  mutex bounded{cluster.client, "bounded", {.note = "host:80"}};
+  mutex strict{cluster.client, "strict", {.strict = true}};
+  observer watching{cluster.voter, "bounded"};
+  const std::scoped_lock strictly{strict};
+  std::unique_lock guard{bounded};
+  const auto earlier = bounded.get_stop_token();
+  CHECK_FALSE(earlier.stop_requested());
+  guard.unlock();
+  CHECK(earlier.stop_requested());
+  guard.lock();
+  observer::report report;
+  while (report.holders.empty() || report.holders.front().token != bounded.token())
+    report = watching.next(patience).value();
+  CHECK(report.current);
+  CHECK(report.holders.size() == 1);
+  CHECK(report.holders.front().node == "client");
+  CHECK(report.holders.front().note == "host:80");
+  CHECK_FALSE(watching.next(1ms).has_value());
+  const auto token = bounded.get_stop_token();
+  CHECK_FALSE(token.stop_requested());
+  std::latch told{1};
+  const std::stop_callback on_loss{token, [&told] { told.count_down(); }};
+  cluster.voter.leave();
+  told.wait();
+  CHECK_FALSE(bounded.valid());
+  guard.unlock();
+  CHECK(strict.valid());
+  CHECK_FALSE(strict.get_stop_token().stop_requested());
+  CHECK(thrown_by([&] { (void)watching.next(); }) == PAXTOR_NOT_JOINED);
+}
+
+} // namespace paxtor::thread_tests::of_mutex
