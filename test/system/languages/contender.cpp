@@ -19,7 +19,7 @@
 namespace {
 
 template <class Valid>
-void work_as(const std::string& name, std::uint64_t token, Valid valid) {
+void work_as(const std::string& name, std::uint64_t token, const Valid& valid) {
   const auto order = "hold." + name;
   for (int step = 0; valid() && (step < 3 || ::access(order.c_str(), F_OK) == 0); ++step) {
     std::ofstream{"history", std::ios::app} << std::to_string(token) + " " + name + "\n";
