@@ -149,6 +149,8 @@ TEST_CASE_FIXTURE(echo_server, "http server: the time for a request runs from it
     using clock = http::connection::clock;
     const http::service shared{.keeps_alive = true};
     http::connection pooled{shared, paxtor::net::channel{ends[1]}, replies, [] {}};
+    // A request that has arrived, but is not read yet, keeps its connection.
+    CHECK_FALSE(pooled.give_way());
     const auto still_idle = clock::now();
     pooled.on_ready();
     CHECK_FALSE(pooled.is_late(still_idle + http::head_patience - 1ns));
