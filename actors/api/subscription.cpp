@@ -13,8 +13,11 @@
 #include <paxtor/cluster.hpp>
 
 #include "actors/api/reader_relay.hpp"
+#include "actors/common/boot_clock.hpp"
+#include "actors/common/exit_reasons.hpp"
 #include "actors/common/subscription_end.hpp"
 #include "actors/singleton/singleton_proxy.hpp"
+#include "libpaxtor/session/singleton/subscriber_pause.hpp"
 #include "net/caf/runtime/running_actor.hpp"
 #include "net/caf/runtime/version.hpp"
 #include "net/telemetry/log.hpp"
@@ -55,7 +58,7 @@ public:
   [[nodiscard]] const char* name() const override { return "paxtor.subscription"; }
 
   caf::behavior make_behavior() override {
-    set_down_handler([this](const caf::down_msg& down) { on_down(down.source); });
+    set_down_handler([this](const caf::down_msg& down) { on_down(down); });
     set_error_handler([this](caf::error& error) { caf::anon_send(reader_, std::move(error)); });
     set_default_handler([this](caf::scheduled_actor*, auto&) -> net::default_answer {
       caf::anon_send(reader_, net::take_content(*current_mailbox_element()));
@@ -82,8 +85,6 @@ private:
   static constexpr std::chrono::seconds request_timeout{30};
   static constexpr std::chrono::milliseconds first_pause{25};
   static constexpr std::chrono::milliseconds longest_pause{2000};
-  /// An instance that has lasted so long is healthy. It is also the longest pause after an end.
-  static constexpr std::chrono::milliseconds stable_after{10'000};
 
   void find_instance() {
     cluster::of(system())
@@ -100,7 +101,7 @@ private:
     // After a reset, the new handle equals the dead one, but needs a monitor of its own.
     if (instance.address().get() != instance_.address().get()) {
       monitor(instance_ = instance);
-      found_at_ = std::chrono::steady_clock::now();
+      pause_after_end_.on_new_instance(actors::boot_now());
     }
     // Through the named handle, which a hand-over holds back. If a later instance gets the request,
     // the monitor fires, and that only causes one more.
@@ -118,7 +119,8 @@ private:
     if (attempt != attempt_)
       return;
     pause_ = first_pause;
-    delayed_send(this, renewal_, resubscribe_atom::value, ++attempt_);
+    pause_after_end_.on_accepted(actors::boot_now());
+    subscribe_after(renewal_);
   }
 
   void on_error(std::uint64_t attempt, const caf::error& error) {
@@ -126,25 +128,22 @@ private:
     if (pause_ == longest_pause || error == caf::sec::request_timeout)
       warn_of_subscription(key_, describe(error));
     if (attempt == attempt_)
-      retry(pause_, longest_pause);
+      subscribe_after(std::exchange(pause_, std::min(2 * pause_, longest_pause)));
   }
 
-  void on_down(const caf::actor_addr& source) {
-    if (source == reader_.address() || source == singleton_.address())
+  void on_down(const caf::down_msg& down) {
+    if (down.source == reader_.address() || down.source == singleton_.address())
       return quit();
-    if (source.get() == instance_.address().get())
+    if (down.source.get() == instance_.address().get())
       instance_ = nullptr;
-    // Each attempt starts the singleton, which may accept the subscription and end again.
-    if (std::chrono::steady_clock::now() - found_at_ >= stable_after)
-      pause_after_end_ = first_pause;
-    if (pause_after_end_ >= longest_pause)
+    const auto pause = pause_after_end_.on_end(actors::boot_now(), actors::is_failure(down.reason));
+    if (pause >= longest_pause)
       warn_of_subscription(key_, "its instance or its connection keeps ending");
-    retry(pause_after_end_, stable_after);
+    subscribe_after(pause);
   }
 
-  void retry(std::chrono::milliseconds& pause, std::chrono::milliseconds longest) {
+  void subscribe_after(duration pause) {
     delayed_send(this, pause, resubscribe_atom::value, ++attempt_);
-    pause = std::min(2 * pause, longest);
   }
 
   /// Strong: between two instances, nobody else may have a handle of the reader.
@@ -154,8 +153,7 @@ private:
   std::string key_;
   std::chrono::milliseconds renewal_;
   std::chrono::milliseconds pause_ = first_pause;
-  std::chrono::milliseconds pause_after_end_ = first_pause;
-  std::chrono::steady_clock::time_point found_at_;
+  session::subscriber_pause pause_after_end_;
   /// The timers and answers of earlier attempts have no effect.
   std::uint64_t attempt_ = 0;
   std::optional<actors::subscription_end> end_;

@@ -17,6 +17,7 @@
 
 #include "actors/common/adoptions.hpp"
 #include "actors/common/boot_clock.hpp"
+#include "actors/common/exit_reasons.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/registry/reports.hpp"
@@ -35,12 +36,6 @@ namespace {
 /// CAF forgets an unanswered request to let go after this time. A passivation may still wait
 /// then, so the host asks again, and allows twice the time.
 constexpr std::chrono::minutes let_go_expires{1};
-
-/// An end that the singleton chose itself, or was asked for, is no failure.
-bool is_failure(const caf::error& reason) {
-  return reason && reason != caf::exit_reason::normal && reason != caf::exit_reason::user_shutdown
-         && reason != caf::exit_reason::unreachable;
-}
 
 std::set<std::string> names_of_types(const std::map<std::string, durable_type>& types) {
   std::set<std::string> names;

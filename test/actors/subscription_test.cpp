@@ -329,4 +329,23 @@ TEST_CASE_FIXTURE(reader_stage, "subscription: an instance that lasts ends the b
   CHECK(logged_by(end_instance).find("keeps ending") == std::string::npos);
 }
 
+TEST_CASE_FIXTURE(reader_stage, "subscription: failures lengthen the pause, and other ends do not") {
+  auto reason = caf::exit_reason::user_shutdown;
+  SUBCASE("ordinary ends") {}
+  SUBCASE("failures") {
+    reason = caf::exit_reason::kill;
+  }
+  spawn_reader(voter, 1h);
+  const auto log = logged_by([&] {
+    for (int ends = 0; ends < 8; ++ends) { // The eighth pause would be 3.2 s.
+      REQUIRE(heard.gets("at host", ends + 1));
+      REQUIRE(gets_to_subscribers(1));
+      std::this_thread::sleep_for(300ms); // The life of this instance.
+      caf::anon_send_exit(topic_at(voter), reason);
+    }
+    REQUIRE(heard.gets("at host", 9));
+  });
+  CHECK((log.find("keeps ending") != std::string::npos) == (reason == caf::exit_reason::kill));
+}
+
 } // namespace subscription_test
