@@ -49,7 +49,8 @@ result<actors::release_policies> actors::policies_for(const std::string& written
                           .refuses_catch_all = release >= release_number(0, 7),
                           .reset_keeps_owners = release != release_number(0, 6),
                           .handle_is_one_queue = release != release_number(0, 7),
-                          .keeps_http_connections = knows_0_8};
+                          .keeps_http_connections = knows_0_8,
+                          .subscription_is_activity = knows_0_8};
 }
 
 } // namespace paxtor

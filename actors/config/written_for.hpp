@@ -34,6 +34,8 @@ struct release_policies {
   bool handle_is_one_queue = true;
   /// The connection of an HTTP call stays open, and a process that stops closes that port early.
   bool keeps_http_connections = true;
+  /// An instance that subscribes, or has subscribers, is not idle.
+  bool subscription_is_activity = true;
 };
 
 /// `written_for` is that node option. If it is empty, the version counts that the program has asked

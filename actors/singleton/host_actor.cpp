@@ -60,7 +60,7 @@ host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_un
       durable_start_{std::move(node), {}, std::move(wall_clock)},
       host_(limits, names_of_types(durable_types_)),
       own_messages_patience_(limits.move_timeout / 10),
-      waits_for_all_work_(policies.waits_for_all_work),
+      policies_(policies),
       type_options_(net::type_facts<actor_type_options>(home_system())),
       lease_(std::move(lease)),
       mailboxes_(std::move(mailboxes)) {

@@ -285,7 +285,7 @@ private:
   durable_start durable_start_;
   session::host host_;
   duration own_messages_patience_;
-  const bool waits_for_all_work_;
+  const release_policies policies_;
   const std::map<std::string, actor_type_options> type_options_;
   /// The latest overflow that no end of a singleton has told, and when it was reported.
   std::string late_overflow_;

@@ -101,7 +101,8 @@ void host_actor::survey(const instance& running, bool is_for_hand_over, int pass
 void host_actor::carry_out(const session::host_output::check_idle& output) {
   const auto& running = instances_.at(output.instance);
   const bool active =
-    running.traffic->is_active(running.actor) || has_subscription(*running.actor->get());
+    running.traffic->is_active(running.actor)
+    || (policies_.subscription_is_activity && has_subscription(*running.actor->get()));
   // A survey wakes the actors, so only the check that would passivate them makes one.
   if (!active && output.is_last && waits_for_all_work(running))
     survey(running, false);
@@ -154,7 +155,7 @@ void host_actor::on_surveyed(local_actor_id id, bool is_for_hand_over, int pass,
 }
 
 bool host_actor::waits_for_all_work(const instance& running) const {
-  return waits_for_all_work_ && !running.state->quits_when_ready();
+  return policies_.waits_for_all_work && !running.state->quits_when_ready();
 }
 
 net::work_kinds host_actor::work_that_counts(const instance& running, net::work_kinds found) const {
