@@ -458,7 +458,8 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
   else
     agent_ = net::spawn_own_thread<agent_actor>(*sys_, std::move(setup));
   const session::host_limits limits{.move_timeout = plan_.options.move_timeout,
-                                    .capacity = plan_.options.capacity};
+                                    .capacity = plan_.options.capacity,
+                                    .lease = plan_.leases.ttl - plan_.leases.margin()};
   host_ = net::spawn_own_thread<host_actor>(*sys_, plan_.options.name, unit, limits, lease_, clock_,
                                             names_->poster(), meters_, names_->mailbox_settings(),
                                             plan_.policies);

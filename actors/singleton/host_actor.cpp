@@ -156,7 +156,7 @@ caf::behavior host_actor::make_behavior() {
     },
     [this](leaving_atom, std::int64_t grace_ms) {
       host_.on_leaving(boot_now(), std::chrono::milliseconds{grace_ms});
-      flush();
+      tick();
     },
     [this](made_atom) { adopt_made(); },
     [](caf::get_atom) {},
@@ -183,8 +183,7 @@ caf::behavior host_actor::make_behavior() {
     },
     [this](overdue_atom, std::int64_t due) {
       timers_.erase(time_point{duration{due}});
-      host_.tick(boot_now());
-      flush();
+      tick();
     },
     [this](look_atom) {
       looking_ = false;
@@ -319,6 +318,14 @@ void host_actor::on_stop(const stop_singletons& order) {
   const auto now = boot_now();
   for (const auto id : order.actors)
     host_.on_stop(now, id, order.cause, order.reason);
+}
+
+void host_actor::tick() {
+  const auto now = boot_now();
+  if (lease_)
+    host_.on_lease(now, std::chrono::floor<duration>(std::chrono::nanoseconds{lease_->left_ns()}));
+  host_.tick(now);
+  flush();
 }
 
 void host_actor::check_io() {

@@ -193,6 +193,7 @@ private:
   [[nodiscard]] const caf::strong_actor_ptr& front_of(instance& running);
   void on_handle_request(handle_question question, std::optional<net::offered_call> call = {});
   void on_stop(const stop_singletons& order);
+  void tick();
   /// Tells the agent when CAF's I/O thread stalls or recovers, and sets the next check.
   void check_io();
   [[nodiscard]] host_counters status() const;

@@ -311,6 +311,25 @@ TEST_CASE_FIXTURE(deploy, "hand-over: the exit message comes within the grace pe
   CHECK(jobs == 2);
 }
 
+TEST_CASE("hand-over: the exit message comes although the voters have stopped first") {
+  nodes cluster{3, 12s};
+  auto& host = cluster.add("host");
+  const gate never;
+  std::atomic<int> saves = 0;
+  wait_behind(never, host.api.name("waits", "puppet"));
+  for (const auto* key : {"waits", "idle"})
+    REQUIRE(ask(host.api.name(key, "puppet"), [&](self_ptr self) {
+              self->set_exit_handler([&saves, self](caf::exit_msg& exit) {
+                saves += paxtor::singleton_context::of(self).valid() ? 1 : 0;
+                self->quit(exit.reason);
+              });
+            }).ok());
+  cluster[0].stop();
+  cluster[1].stop();
+  CHECK(paxtor::code_of(host.api.drain_and_leave(1h)) == errc::ownership_lost);
+  CHECK(saves == 2);
+}
+
 TEST_CASE_FIXTURE(deploy,
                   "hand-over: what a child has not handled counts as lost, unless it is its own") {
   const auto handle = voter.api.name("k", "ready");

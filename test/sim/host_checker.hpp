@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <map>
 #include <optional>
@@ -33,7 +34,9 @@ public:
   void alarm_read(local_actor_id id, const session::alarm_reading& alarm);
   void exited(time_point now, local_actor_id id);
   void stopped(local_actor_id first_instance);
-  void hurries_from(time_point last_quarter) { hurries_from_ = last_quarter; }
+  void hurries_from(time_point last_quarter) {
+    hurries_from_ = std::min(hurries_from_, last_quarter);
+  }
 
   [[nodiscard]] verdict judge(time_point now, const session::host_output::any& output);
 

@@ -23,13 +23,14 @@ session::peer_id peer_of(process_number node, std::uint64_t link) {
   return session::peer_id{link << 32 | node};
 }
 
-session::host_limits limits_of(const knobs& how, std::uint64_t capacity) {
+session::host_limits limits_of(const knobs& how, std::uint64_t capacity,
+                               const session::lease_options& leases) {
   // Few at once, so that other inputs come between those of one kind.
   const auto idle_when_full = how.hold / 4 + how.delay_max * 8;
   // Passages need a move timeout of many round trips.
   const duration move_timeout = how.calls ? 6s : how.ttl;
   return {how.ttl,  move_timeout,   how.reaped_at_once, how.reaped_at_once,
-          capacity, idle_when_full, idle_when_full};
+          capacity, idle_when_full, idle_when_full,     leases.ttl - leases.margin()};
 }
 
 } // namespace
@@ -45,7 +46,7 @@ singleton_host::singleton_host(sim_context& all, process& home, node_side& node,
       home_(home),
       node_(node),
       random_(random),
-      limits_(limits_of(all.how, node.capacity())),
+      limits_(limits_of(all.how, node.capacity(), home.leases())),
       host_(limits_, durable_types(home.schema())),
       checker_(limits_),
       // From a copy, so that runs without saved state draw as if there were none.
@@ -101,7 +102,18 @@ void singleton_host::session_over() {
 void singleton_host::leave_after(duration grace) {
   has_grace_ = true;
   checker_.hurries_from(node_.now() + grace * 3 / 4);
-  use([&](time_point now) { host_.on_leaving(now, grace); });
+  use([&](time_point now) {
+    host_.on_leaving(now, grace);
+    tick(now);
+  });
+}
+
+void singleton_host::tick(time_point now) {
+  const auto left = node_.get_agent().lease().lease_end - home_.leases().margin() - now;
+  if (has_grace_ && left > duration::zero() && left <= limits_.lease / 3)
+    checker_.hurries_from(now + left / 4);
+  host_.on_lease(now, left);
+  host_.tick(now);
 }
 
 void singleton_host::receive(process_number from, const letter& what) {
@@ -152,7 +164,7 @@ void singleton_host::arm() {
     if (wake_at_ != when)
       return;
     wake_at_ = moment::max();
-    use([this](time_point now) { host_.tick(now); });
+    use([this](time_point now) { tick(now); });
   });
 }
 

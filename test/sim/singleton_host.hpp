@@ -77,6 +77,7 @@ private:
   /// Gives the host an input, and carries out its outputs.
   void use(const std::function<void(time_point)>& input);
   void arm();
+  void tick(time_point now);
   void carry_out(const session::host_output::any& output);
   void tell_agent(std::function<void(session::agent&, time_point)> report) override;
   void loaded(const session::load_result& outcome) override;

@@ -845,6 +845,44 @@ TEST_CASE("grace period: a singleton that does not move gets an exit message, an
   CHECK(f.host.empty());
 }
 
+TEST_CASE("grace period: a lease that runs out shortens it") {
+  fixture f{{.lease = 9s}};
+  f.start();
+  f.ask(alice);
+  f.host.on_lease(f.now, 1s); // It does not leave yet.
+  CHECK_FALSE(f.host.next_wake());
+  f.host.on_leaving(f.now, 1min);
+  f.host.on_lease(f.now, 8s);
+  REQUIRE(f.wake() == 5s);
+  f.host.on_lease(f.now, 9s); // Renewed.
+  REQUIRE(f.wake() == 6s);
+  CHECK(f.take<out::handing_over>().empty());
+  duration left = 3s;
+  SUBCASE("in time") {}
+  SUBCASE("the host hears of it late") {
+    left = 1s;
+  }
+  f.host.on_lease(f.now, left);
+  f.pass(0s);
+  f.host.on_let_go(f.now, f.take_one<out::ask_to_let_go>().peer, f.name, grant);
+  f.host.on_requests_checked(f.now, first, work_left::waiting);
+  CHECK(f.take<out::ask_to_exit>().empty());
+  f.pass(left / 4);
+  f.host.on_lease(f.now, left * 3 / 4);
+  f.host.on_requests_checked(f.now, first, work_left::waiting);
+  CHECK(f.take_one<out::ask_to_exit>().time_left == left * 3 / 4);
+}
+
+TEST_CASE("grace period: a lease that outlasts it, or has ended, changes nothing") {
+  for (const duration left : {duration{3s}, duration{0s}}) {
+    fixture f{{.lease = 9s}};
+    f.start();
+    f.host.on_leaving(f.now, 3s);
+    f.host.on_lease(f.now, left);
+    CHECK(f.wake() == 2s);
+  }
+}
+
 TEST_CASE("late in a grace period: an instance that saves has its time, and an order still moves") {
   fixture f;
   f.start();

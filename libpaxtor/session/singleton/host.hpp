@@ -44,6 +44,8 @@ struct host_limits {
   duration idle_when_full = std::chrono::seconds{1};
   /// The same for a singleton that has started beyond the capacity, in the spare room (C18).
   duration idle_in_spare_room = std::chrono::milliseconds{100};
+  /// How long instances may run after a renewal of the node's lease.
+  duration lease{};
 };
 
 /// The times that a singleton's caller has chosen. They travel with its packed arguments, so the
@@ -132,6 +134,10 @@ public:
   /// The node drains itself, and kills what is left after `grace`. Every instance is asked to exit
   /// before the last quarter of that time, also one that the cluster does not move.
   void on_leaving(time_point now, duration grace);
+  /// The instances are killed after `left` unless the lease is renewed. If the voters stop along
+  /// with this node, that comes long before the end of its grace period. So a host that leaves
+  /// treats the last third of its lease like that of a grace period. Call it before each `tick`.
+  void on_lease(time_point now, duration left);
 
   // -- from instances -----------------------------------------------------------------------------
   /// REQUIRES: each `spawn` is answered once, by one of these two.
@@ -222,6 +228,9 @@ private:
     /// A passage may close only at `exit_at`, so peers get a little longer.
     time_point let_go_by;
     time_point kill_at;
+    /// The last third of the lease begins then, unless it is renewed.
+    std::optional<time_point> lease_short_at{};
+    bool is_cut_short = false;
   };
 
   struct handle_request {

@@ -35,6 +35,22 @@ void host::on_leaving(time_point now, duration grace) {
     leave_ = {now + grace * 2 / 3, now + grace * 3 / 4, now + grace * 4 / 5, now + grace};
 }
 
+void host::on_lease(time_point now, duration left) {
+  if (!leave_ || leave_->is_cut_short)
+    return;
+  leave_->lease_short_at.reset();
+  if (left <= duration::zero() || now + left >= leave_->kill_at || canary("LEAVE_IGNORES_LEASE"))
+    return;
+  if (const auto spare = left - limits_.lease / 3; spare > duration::zero())
+    leave_->lease_short_at = now + spare;
+  else
+    leave_ = {.hand_over_all_at = now,
+              .exit_at = std::min(leave_->exit_at, now + left / 4),
+              .let_go_by = std::min(leave_->let_go_by, now + left * 2 / 5),
+              .kill_at = now + left,
+              .is_cut_short = true};
+}
+
 void host::hand_over_all(time_point now) {
   leave_->hand_over_all_at.reset();
   // None is destroyed here, because each report awaits an order.
