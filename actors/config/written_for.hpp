@@ -36,6 +36,8 @@ struct release_policies {
   bool keeps_http_connections = true;
   /// An instance that subscribes, or has subscribers, is not idle.
   bool subscription_is_activity = true;
+  /// A passivation kills an instance whose `.await` outlasts `move_timeout`. Only 0.8 waited.
+  bool passivation_ends_await = true;
 };
 
 /// `written_for` is that node option. If it is empty, the version counts that the program has asked

@@ -164,7 +164,10 @@ caf::behavior host_actor::make_behavior() {
       return diagnose(term::from_canonical(name), token{grant});
     },
     [this](activity_atom) { return encoded_activity(); },
-    [this](count_atom, std::uint64_t first) { count_slice(local_actor_id{first}); },
+    [this](count_atom, std::uint64_t first) {
+      count_slice(local_actor_id{first});
+      flush();
+    },
     [this](initialized_atom, caf::actor_id id) {
       const auto known = instances_.find(local_actor_id{id});
       if (known != instances_.end())

@@ -102,12 +102,17 @@ void host_actor::look_for_stall(instance& running) {
   if (running.limit && running.state->group() != 0)
     running.limit->count_children();
   const bool has_work = !net::waits_for_message(running.actor) || traffic.has_open_requests()
+                        || running.surveyed_round.has_value()
                         || (running.limit && running.limit->has_unhandled())
                         || (traffic.is_probing() && traffic.arrivals() > 0);
   if (has_work)
     probe_member(running, running.actor, traffic, running.silent);
   else
     running.silent = {};
+  // A kill cannot interrupt a handler, and would only lose the messages behind it.
+  if (policies_.passivation_ends_await && running.silent.passes >= passes_until_why_tells
+      && traffic.is_probing() && net::waits_for_message(running.actor))
+    host_.on_stalled(boot_now(), local_actor_id{running.actor->id()}, running.silent.since);
   std::erase_if(running.busy_children, [](const auto& child) { return !child.second.is_seen; });
   for (auto& [id, child] : running.busy_children)
     child.is_seen = false;

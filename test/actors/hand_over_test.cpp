@@ -311,6 +311,53 @@ TEST_CASE_FIXTURE(deploy, "hand-over: the exit message comes within the grace pe
   CHECK(jobs == 2);
 }
 
+TEST_CASE("passivation: it ends an await that never returns, and no slow backlog") {
+  nodes cluster{1};
+  const auto add_host = [&](const std::string& release) {
+    auto options = cluster.client_options("host-" + release);
+    options.move_timeout = 2s;
+    options.written_for = release;
+    options.labels = {"release=" + release};
+    return [&api = cluster.add(options).api, release](const std::string& key) {
+      return api.name(key, "puppet", {}, {.labels = {{"release", release}}});
+    };
+  };
+  const auto today = add_host("0.9");
+  const auto earlier = add_host("0.8");
+  const auto retire = [](self_ptr self) { paxtor::singleton_context::of(self).retire(); };
+  const auto await = [](step work) {
+    return [work = std::move(work)](self_ptr self) {
+      self
+        ->request(self->spawn<caf::detached + caf::hidden>(puppet), caf::infinite, caf::get_atom_v,
+                  message_for(work))
+        .await([](bool) {});
+    };
+  };
+  const gate late;
+  std::atomic<int> jobs = 0;
+  const step job = [&jobs](self_ptr) { ++jobs; };
+  // Each instance has `backlog` and a job in its mailbox when it retires.
+  const auto begin = [&](const caf::actor& handle, const step& backlog, int times = 1) {
+    REQUIRE(ask(handle, [&](self_ptr self) {
+              for (int i = 0; i < times; ++i)
+                self->send(self, message_for(backlog));
+              self->send(self, message_for(job));
+              retire(self);
+            }).ok());
+  };
+  begin(earlier("waits"), await(late.wait()));
+  begin(today("series"), await([](self_ptr) { std::this_thread::sleep_for(100ms); }), 70);
+  begin(today("blocks"), late.wait());
+  const auto stuck = today("stuck");
+  const auto first = stage::context_of(stuck);
+  begin(stuck, await(late.wait()));
+  REQUIRE(eventually([&] { return !first.valid(); }));
+  CHECK(stage::context_of(stuck).token() > first.token());
+  REQUIRE(eventually([&] { return jobs == 1; }));
+  late.open();
+  CHECK(eventually([&] { return jobs == 3; }));
+}
+
 TEST_CASE("hand-over: the exit message comes although the voters have stopped first") {
   nodes cluster{3, 12s};
   auto& host = cluster.add("host");

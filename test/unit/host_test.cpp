@@ -513,6 +513,31 @@ TEST_CASE("R5: a passivation waits for a slow node and a long backlog") {
   }
 }
 
+TEST_CASE("R5: a passivation kills an instance that stays in one await") {
+  fixture f;
+  f.start();
+  auto since = f.now;
+  f.pass(1h);
+  f.host.on_stalled(f.now, first, since); // It is not being handed over.
+  f.host.on_retire(f.now, first);
+  const auto is_killed_after = [&](duration time) {
+    f.now += time;
+    f.host.on_requests_checked(f.now, first, work_left::backlog);
+    f.host.on_stalled(f.now, first, since);
+    f.pass(0s);
+    return !f.take<out::kill>().empty();
+  };
+  REQUIRE_FALSE(is_killed_after(29s));
+  SUBCASE("from the start") {}
+  SUBCASE("after it has made progress") {
+    since = f.now;
+    REQUIRE_FALSE(is_killed_after(29s));
+  }
+  CHECK(is_killed_after(1s));
+  f.host.on_exited(f.now, first, true, "killed");
+  CHECK(f.take_one<out::ended>().reason.find("killed at move_timeout") != std::string::npos);
+}
+
 TEST_CASE("C5: an instance is not passivated if its alarm is due within the idle timeout") {
   const auto passivates = [](const session::alarm_reading& alarm) {
     fixture f;

@@ -97,9 +97,9 @@ enum class work_left : std::uint8_t {
 /// 3. The instance is asked to exit, and is killed if it takes too long.
 /// If work is lost all the same, the reason of the end begins with `ended_with_loss`.
 ///
-/// **Passivation** is never urgent, so it gives up on no peer and on no backlog. Callers wait
-/// meanwhile. Therefore an idle instance runs on until each of its peers has answered a recent
-/// probe. If a slow link had messages for it, those have arrived by then, and it is not idle.
+/// **Passivation** is never urgent, so it gives up on no peer, and on no backlog that moves on.
+/// Callers wait meanwhile. Therefore an idle instance runs on until each of its peers has answered
+/// a recent probe. If a slow link had messages for it, those have arrived, and it is not idle.
 ///
 /// **Room.** A host that is full shortens all idle timeouts until a tenth of its capacity is free.
 /// Otherwise alarms and callers would wait for instances that have nothing to do.
@@ -160,6 +160,9 @@ public:
                        const alarm_reading& alarm = {});
   void on_requests_checked(time_point now, local_actor_id instance, work_left work,
                            std::uint32_t round = 0);
+  /// The instance has been in one `.await` since then. It would not see an exit message, so a
+  /// passivation kills it once that has lasted for the move timeout.
+  void on_stalled(time_point now, local_actor_id instance, time_point since);
 
   // -- from peers ---------------------------------------------------------------------------------
   /// Answered once, by `give_handle` or `deny_handle`, unless the peer is gone before. R18: the

@@ -240,6 +240,18 @@ void host::on_requests_checked(time_point now, local_actor_id instance, work_lef
   set_timer(*hosted, next);
 }
 
+void host::on_stalled(time_point now, local_actor_id instance, time_point since) {
+  auto* hosted = find(instance);
+  // Every other hand-over has its time limit already.
+  if (hosted == nullptr || hosted->step != hand_over_step::answering || hosted->stopped
+      || !is_passivation(hosted->reason) || hosted->hand_over->is_past_backlog)
+    return;
+  if (now - std::max(since, hosted->hand_over->changed_at) < limits_.move_timeout)
+    return;
+  hosted->step = hand_over_step::exiting;
+  set_timer(*hosted, now);
+}
+
 void host::ask_to_exit(time_point now, singleton& hosted, bool is_finished) {
   PAXTOR_CHECK("I56", hosted.holders.empty());
   hosted.step = hand_over_step::exiting;
