@@ -193,6 +193,9 @@ std::string host_actor::describe_work(const instance& running) const {
   if (parts.empty())
     return running.state->group() != 0 ? "a backlog or an await in it or its children"
                                        : "its backlog, or an await";
+  if (host_.is_called_back(local_actor_id{running.actor->id()}))
+    parts.emplace_back("its handle holds back a singleton's request (if that is a call back, let "
+                       "it go to the instance, and not to the named handle)");
   const bool option_helps =
     running.work != kind::owed_replies && !running.state->quits_when_ready();
   return join_text(parts, ", and ")

@@ -190,6 +190,8 @@ public:
                                                               token grant) const;
   enum class hand_over_step : std::uint8_t { none, letting_go, answering, exiting };
   [[nodiscard]] hand_over_step step_of(const term& name, token grant) const;
+  /// R20: a handle holds back a singleton's request to this instance.
+  [[nodiscard]] bool is_called_back(local_actor_id instance) const;
   /// Singletons that have started and not ended.
   [[nodiscard]] std::size_t size() const { return by_first_instance_.size(); }
   /// R6: nothing is kept of any singleton or peer.

@@ -276,6 +276,11 @@ void host::on_passage_request(time_point now, peer_id peer, const term& name, to
     set_timer(*hosted, now);
 }
 
+bool host::is_called_back(local_actor_id instance) const {
+  const auto known = by_instance_.find(instance);
+  return known != by_instance_.end() && passage_requests_.contains(known->second);
+}
+
 std::set<peer_id> host::take_passage_requests(const singleton& hosted) {
   auto requests = passage_requests_.extract(hosted.number);
   return requests ? std::move(requests.mapped()) : std::set<peer_id>{};

@@ -71,6 +71,30 @@ caf::behavior journal(caf::event_based_actor* self) {
   }};
 }
 
+caf::behavior order(caf::event_based_actor* self) {
+  const auto stock = paxtor::cluster::of(self->system()).name("stock", "stock");
+  return {
+    [=](int item) {
+      const auto instance = caf::actor_cast<caf::actor>(self); // Not the named handle.
+      self->request(stock, 1min, item, instance).then([](int amount) { store(amount); });
+    },
+    [](caf::get_atom, int item) { return item; },
+  };
+}
+
+caf::behavior stock(caf::event_based_actor* self) {
+  const auto database = self->spawn(job_queue);
+  return {[=](int item, const caf::actor& order) {
+    auto promise = self->make_response_promise<int>();
+    self->request(database, 1min, caf::get_atom_v).then([=](int) mutable {
+      self->request(order, 1min, caf::get_atom_v, item).then([promise](int amount) mutable {
+        promise.deliver(amount);
+      });
+    });
+    return promise;
+  }};
+}
+
 #ifdef CAF_VERSION_MAJOR
 struct pipeline_state {
   explicit pipeline_state(caf::event_based_actor* actor) : self(actor) {}
@@ -97,8 +121,13 @@ struct pipeline_state {
 
 void configure(caf::actor_system_config& config, paxtor::node_options& options) {
   options.move_timeout = 1h;
+  if (options.name.starts_with("stock")) {
+    paxtor::add_actor_type(config, "stock", stock);
+    return;
+  }
   paxtor::add_actor_type(config, "poller", poller, {.quits_when_ready = true});
   paxtor::add_actor_type(config, "journal", journal);
+  paxtor::add_actor_type(config, "order", order);
 #ifdef CAF_VERSION_MAJOR
   paxtor::add_actor_type(config, "pipeline", caf::actor_from_state<pipeline_state>,
                          caf::type_list_v<>, {.quits_when_ready = true});
@@ -145,6 +174,31 @@ TEST_CASE_FIXTURE(service, "a child finishes its last writes") {
     REQUIRE(caller.request<int>(caller.cluster().name("k", "journal"), record));
   move("k");
   CHECK(stored == 51);
+}
+
+TEST_CASE_FIXTURE(service, "partners that call back pass their drains beside one-way messages") {
+  // The one-way messages take the handle that a call back by name would take.
+  const auto* sender_node = &cluster.add_node("stock-1");
+  std::string key = "order";
+  SUBCASE("the caller moves") {}
+  SUBCASE("its partner moves") {
+    key = "stock";
+    sender_node = &caller;
+    cluster.add_node("stock-2");
+  }
+  int sent = 0;
+  {
+    // Three are always under way, so that no move finds a quiet moment.
+    const std::jthread sender{[&](const std::stop_token& stop) {
+      const auto handle = sender_node->cluster().name("order", "order");
+      for (; !stop.stop_requested(); std::this_thread::sleep_for(2ms))
+        if (sent < stored + 3)
+          caf::anon_send(handle, ++sent);
+    }};
+    cluster.wait_until("they work", [] { return stored > 10; });
+    move(key);
+  }
+  cluster.wait_until("all are done", [&] { return stored == sent; });
 }
 
 #ifdef CAF_VERSION_MAJOR
