@@ -33,11 +33,7 @@ foreach(module IN ITEMS net openssl)
   endif()
 endforeach()
 target_link_libraries(paxtor-actor-tests PRIVATE ${other_caf_modules})
-# Only this file registers a logger, as a program may.
-set_source_files_properties(actors/log_test.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
-  COMPILE_DEFINITIONS "$<TARGET_PROPERTY:spdlog::spdlog,INTERFACE_COMPILE_DEFINITIONS>"
-  INCLUDE_DIRECTORIES "$<TARGET_PROPERTY:spdlog::spdlog,INTERFACE_INCLUDE_DIRECTORIES>")
-target_link_libraries(paxtor-actor-tests PRIVATE $<LINK_ONLY:spdlog::spdlog>)
+target_link_libraries(paxtor-actor-tests PRIVATE spdlog::spdlog) # A test registers a logger, as a program may.
 # It defines functions of the C library.
 set_source_files_properties(unit/failing_calls.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
 if(PAXTOR_UNITY)
