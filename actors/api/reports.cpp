@@ -461,6 +461,10 @@ void to_json(json& out, const cluster_counts& what) {
     out["unreadable_type"] = shown(what.unreadable_type);
   if (!what.imbalance.empty())
     out["imbalance"] = shown(what.imbalance);
+  if (!what.rebalance.empty())
+    out["rebalance"] = shown(what.rebalance);
+  for (const auto& warning : what.host_warnings)
+    out["host_warnings"].push_back(shown(warning));
 }
 
 void to_json(json& out, const node_status& what) {

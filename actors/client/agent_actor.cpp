@@ -236,6 +236,10 @@ caf::message_handler agent_actor::local() {
       input turn{this};
       agent().backing_off(turn.now, news.report, news.pause);
     },
+    [this](const registry::move_declined& report) {
+      input turn{this};
+      agent().declined(turn.now, report);
+    },
     [this](const singleton_ended& what) {
       input turn{this};
       setup_.peers->numbers().agent.singletons_ended.add();
@@ -583,6 +587,8 @@ void agent_actor::owner_down(time_point now, const caf::down_msg& what) {
   if (owners_.empty())
     net::sent_actors::set_has_owners(system(), false);
   setup_.dog->keys().remove_locks(local_actor_id{id});
+  if (setup_.holders)
+    setup_.holders->remove(id);
   observers_.erase(id);
   node_->observers().stop(id);
   node_->followers().stop(now, id);

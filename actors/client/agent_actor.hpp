@@ -24,6 +24,7 @@
 #include "actors/common/join_progress.hpp"
 #include "actors/common/lease_view.hpp"
 #include "actors/common/local_messages.hpp"
+#include "actors/common/lock_holders.hpp"
 #include "actors/common/time_of_day.hpp"
 #include "actors/durable/save_messages.hpp"
 #include "actors/singleton/host_links.hpp"
@@ -45,6 +46,8 @@ struct agent_setup {
   std::shared_ptr<name_table> names;
   std::shared_ptr<detail::lease_view> lease;
   std::shared_ptr<watchdog> dog;
+  /// Null unless the node hosts singletons.
+  std::shared_ptr<lock_holders> holders;
   std::shared_ptr<join_progress> progress;
   /// F4: earlier lives of this node whose end this process can prove; empty: none. Told before the
   /// session is asked for, so that the name is free.

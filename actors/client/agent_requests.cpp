@@ -301,6 +301,8 @@ void agent_actor::complete(const session::granted& what) {
   if (const auto known = owners_.find(one->owner); known != owners_.end()) {
     known->second.granted = known->second.granted.value_or(now_);
     owner = known->second.who;
+    if (setup_.holders)
+      setup_.holders->add(what.actor.value);
     if (one->caller != 0 && !what.keys.empty())
       known->second.with_lock_key = what.keys.front().text();
     if (what.kind == ownership::bounded)

@@ -159,6 +159,14 @@ public:
   /// The host does not passivate an instance that waits for the reply to a request of its own.
   void set_awaits_replies(bool awaits) { awaits_replies_.store(awaits, std::memory_order_relaxed); }
   [[nodiscard]] bool awaits_replies() const { return awaits_replies_; }
+  /// R22: a job is about to begin. False: it must not, because the host has accepted a move.
+  [[nodiscard]] bool begin_job() { return change_jobs(job_state::none, job_state::running); }
+  /// No job runs or waits for a thread, and the instance keeps no result of one.
+  void end_jobs() { (void)change_jobs(job_state::running, job_state::none); }
+  [[nodiscard]] bool runs_jobs() const { return jobs_ == job_state::running; }
+  /// For the host: no job begins until `allow_jobs`. False: one runs.
+  [[nodiscard]] bool bar_jobs() { return change_jobs(job_state::none, job_state::barred); }
+  void allow_jobs() { (void)change_jobs(job_state::barred, job_state::none); }
   /// Messages that have reached its handlers. Only the instance counts them.
   void count_handled() { handled_.add(); }
   [[nodiscard]] std::uint64_t handled() const { return handled_.value(); }
@@ -206,7 +214,14 @@ public:
   void set_ended() { ended_ = true; }
 
 private:
+  enum class job_state : std::uint8_t { none, running, barred };
+
   [[nodiscard]] bool is_over() const;
+  /// True if the state is `next` afterwards.
+  [[nodiscard]] bool change_jobs(job_state from, job_state next) {
+    auto seen = jobs_.load();
+    return (seen == from && jobs_.compare_exchange_strong(seen, next)) || seen == next;
+  }
 
   const std::string key_;
   const std::uint64_t token_;
@@ -229,6 +244,7 @@ private:
   std::atomic<bool> quits_when_ready_ = false;
   std::atomic<stop_reason> reason_ = stop_reason::none;
   std::atomic<bool> awaits_replies_ = false;
+  std::atomic<job_state> jobs_ = job_state::none;
   std::atomic<bool> retires_ = false;
   std::atomic<bool> had_work_ = false;
   std::atomic<bool> ended_ = false;

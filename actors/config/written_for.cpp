@@ -51,7 +51,8 @@ result<actors::release_policies> actors::policies_for(const std::string& written
                           .handle_is_one_queue = release != release_number(0, 7),
                           .keeps_http_connections = knows_0_8,
                           .subscription_is_activity = knows_0_8,
-                          .passivation_ends_await = release != release_number(0, 8)};
+                          .passivation_ends_await = release != release_number(0, 8),
+                          .probes_hosts = release != release_number(0, 8)};
 }
 
 } // namespace paxtor

@@ -38,6 +38,8 @@ struct release_policies {
   bool subscription_is_activity = true;
   /// A passivation kills an instance whose `.await` outlasts `move_timeout`. Only 0.8 waited.
   bool passivation_ends_await = true;
+  /// As the leader, a voter moves singletons only to hosts that it can dial. Only 0.8 did not ask.
+  bool probes_hosts = true;
 };
 
 /// `written_for` is that node option. If it is empty, the version counts that the program has asked

@@ -207,7 +207,10 @@ std::optional<problem> courier::start_job(const std::string& lane,
   const auto& setup = core_->setup();
   if (!setup.options->jobs.contains(next.name))
     return problem{"this host's durable_options::jobs lacks it"};
-  auto run = [next, options = setup.options, state = actors::find_instance(self_->ctrl()),
+  const auto state = actors::find_instance(self_->ctrl());
+  if (state && !state->begin_job())
+    return problem{"its instance is moving"};
+  auto run = [next, options = setup.options, state,
               sys = &self_->system()]() -> result<caf::message> {
     // Otherwise the next instance runs it.
     if (!state || !state->valid())

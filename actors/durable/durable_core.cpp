@@ -313,7 +313,10 @@ void durable_core::settle() {
     instance_->retire();
   instance_->set_alarm_ms(turns_.instance().first_alarm_ms());
   // The result of a job is only in memory, so passivation would lose it.
-  instance_->set_awaits_replies(courier_.keep_needed_results() || turns_.is_busy());
+  const bool keeps_results = courier_.keep_needed_results();
+  instance_->set_awaits_replies(keeps_results || turns_.is_busy());
+  if (!keeps_results && !rows().runs_jobs())
+    instance_->end_jobs();
   if (turns_.instance().closing() && turns_.may_exit(actors::boot_now()))
     self_->scheduled_actor::quit(exit_reason_);
   else

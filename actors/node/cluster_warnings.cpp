@@ -141,7 +141,7 @@ std::vector<std::string> node_warnings(const member_list& nodes, const voter_set
 }
 
 std::vector<std::string> count_warnings(const cluster_counts& counts) {
-  std::vector<std::string> warnings;
+  auto warnings = counts.host_warnings;
   if (counts.quarantined > 0)
     warnings.push_back("singletons in quarantine: " + std::to_string(counts.quarantined)
                        + "; paxtor names lists them");

@@ -351,6 +351,7 @@ caf::expected<std::uint16_t> node::start_hub(const session::hello_frame& hello) 
     log_.warn(
       "tls-names is off: anyone with a certificate from the CA can pose as any node or voter");
   options.max_links = max_links();
+  options.probes_hosts = plan_.policies.probes_hosts;
   options.founding_wait = founding_wait(plan_);
   if (voter_) {
     options.boxes[net::mailbox::acceptor] =
@@ -450,6 +451,8 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
   setup.names = names_;
   setup.lease = lease_;
   setup.dog = dog_;
+  const auto holders = setup.info.types.empty() ? nullptr : std::make_shared<lock_holders>();
+  setup.holders = holders;
   setup.progress = progress_;
   setup.clock = clock_;
   auto seal = setup.info.seal;
@@ -462,7 +465,7 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
                                     .lease = plan_.leases.ttl - plan_.leases.margin()};
   host_ = net::spawn_own_thread<host_actor>(*sys_, plan_.options.name, unit, limits, lease_, clock_,
                                             names_->poster(), meters_, names_->mailbox_settings(),
-                                            plan_.policies);
+                                            plan_.policies, holders);
   names_->resolver(agent_);
   if (plan_.keeps_log())
     if (auto problem = start_voter(seal, can_be_replaced(plan_)))

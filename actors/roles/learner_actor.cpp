@@ -11,6 +11,7 @@
 #include "actors/common/boot_clock.hpp"
 #include "actors/roles/store_access.hpp"
 #include "libpaxtor/base/text.hpp"
+#include "net/links/hub.hpp"
 
 namespace paxtor::actors {
 
@@ -156,6 +157,10 @@ void learner_actor::on_news(const snapshot_image& made) {
   applier_->snapshot_made(made.upto, made.image);
 }
 
+void learner_actor::on_news(const session::probe_result& result) {
+  applier_->on_probed(boot_now(), result);
+}
+
 void learner_actor::on_news(const cells_written&) {
   applier_->cells_written(boot_now());
 }
@@ -223,6 +228,9 @@ void learner_actor::carry_out(session::applier_output out) {
     caf::anon_send(others().proposer, *out.news);
     caf::anon_send(others().supervisor, std::move(*out.news));
   }
+  for (auto& probe : out.probes)
+    if (const auto hub = caf::actor_cast<caf::actor>(setup().peers->own()[net::mailbox::hub]))
+      caf::anon_send(hub, std::move(probe));
   read_cells(std::move(out.read_cells));
   if (out.write_cells)
     send(others().snapshots, cell_write_order{std::move(*out.write_cells), writes_cancelled_});
@@ -255,6 +263,7 @@ void learner_actor::count() const {
   to.quarantined.set(static_cast<std::int64_t>(all.quarantined));
   to.waiting_for_host.set(static_cast<std::int64_t>(all.waiting_for_host));
   to.imbalanced.set(applier_->imbalance().empty() ? 0 : 1);
+  to.host_warnings.set(std::ssize(applier_->host_warnings()));
   to.states.set(static_cast<std::int64_t>(all.states));
   to.state_bytes.set(static_cast<std::int64_t>(all.state_bytes));
   to.states_near_limit.set(static_cast<std::int64_t>(all.states_near_limit));

@@ -56,6 +56,7 @@ protected:
   void on_news(const session::leader_news& news) override;
   void on_news(const known_voters& news) override;
   void on_news(const snapshot_image& made) override;
+  void on_news(const session::probe_result& result) override;
   void on_news(const cells_written& done) override;
   void tick() override;
   void flush() override;

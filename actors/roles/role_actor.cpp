@@ -107,6 +107,7 @@ caf::behavior role_actor::make_behavior() {
     hears<known_voters>(),
     hears<snapshot_image>(),
     hears<retire_order>(),
+    hears<session::probe_result>(),
     hears<cells_written>(),
     hears<cells_prefetched>(),
     [this](tick_atom) {

@@ -93,6 +93,7 @@ protected:
   virtual void on_news(const known_voters&) { drop("news"); }
   virtual void on_news(const snapshot_image&) { drop("a snapshot's image"); }
   virtual void on_news(const retire_order&) { drop("an order to retire"); }
+  virtual void on_news(const session::probe_result&) { drop("news"); }
   virtual void on_news(const cells_written&) { drop("news"); }
   virtual void on_news(const cells_prefetched&) { drop("news"); }
   virtual void tick() {}

@@ -20,6 +20,7 @@
 #include "libpaxtor/paxos/output.hpp"
 #include "libpaxtor/session/voter/durable/cell_jobs.hpp"
 #include "libpaxtor/session/voter/voter_news.hpp"
+#include "libpaxtor/session/wire/address_probe.hpp"
 #include "libpaxtor/session/wire/lease_options.hpp"
 
 namespace paxtor::actors {

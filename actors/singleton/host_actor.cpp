@@ -52,7 +52,7 @@ host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_un
                        std::shared_ptr<const message_post> post,
                        std::shared_ptr<const type_meters> meters,
                        std::shared_ptr<const net::mailbox_settings> mailboxes,
-                       release_policies policies)
+                       release_policies policies, std::shared_ptr<const lock_holders> holders)
     : net::own_actor(cfg),
       log_(node),
       unit_(unit),
@@ -63,7 +63,8 @@ host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_un
       policies_(policies),
       type_options_(net::type_facts<actor_type_options>(home_system())),
       lease_(std::move(lease)),
-      mailboxes_(std::move(mailboxes)) {
+      mailboxes_(std::move(mailboxes)),
+      lock_holders_(std::move(holders)) {
   durable_start_.app_errors_refuse = policies.app_errors_refuse;
   durable_start_.refuses_catch_all = policies.refuses_catch_all;
   durable_start_.post = std::move(post);
@@ -113,7 +114,9 @@ caf::behavior host_actor::make_behavior() {
       flush();
     },
     [this](const registry::hand_over& order) {
-      host_.on_hand_over(boot_now(), order);
+      const auto known = instances_.find(host_.instance_of(order.name, order.grant));
+      const bool may_decline = order.offer.valid() && known != instances_.end();
+      host_.on_hand_over(boot_now(), order, may_decline ? cost_of_move(known->second) : "");
       flush();
     },
     [this](const stop_singletons& order) {
@@ -367,6 +370,12 @@ void host_actor::carry_out(const session::host_output::load_state& output) {
 
 void host_actor::carry_out(const session::host_output::ask_to_exit& output) {
   const auto& running = instances_.at(output.instance);
+  if (host_.is_offered(output.instance)) {
+    // An alarm may begin a job at any time, so this must come before the last look.
+    const auto cost = running.state->bar_jobs() ? cost_of_move(running) : job_runs_text;
+    if (!cost.empty())
+      return host_.on_cost(boot_now(), output.instance, cost);
+  }
   if (output.requests_open)
     log_.warn("asking a singleton to end with work left, because its time is up",
               {{"name", output.name.text()},
@@ -498,6 +507,17 @@ void host_actor::carry_out(const session::host_output::ended& output) {
   send(agent_, singleton_ended{output.name, output.grant, output.failed, output.reason});
 }
 
+void host_actor::carry_out(const session::host_output::declined& output) {
+  if (const auto known = instances_.find(output.instance); known != instances_.end()) {
+    known->second.state->allow_jobs();
+    known->second.own_messages_until.reset();
+    known->second.work = 0;
+    log_.info("a move of the automatic rebalance is called off",
+              {{"name", output.name.text()}, {"why", output.reason}});
+  }
+  send(agent_, registry::move_declined{{}, output.name, output.grant, output.offer, output.reason});
+}
+
 void host_actor::carry_out(const session::host_output::backing_off& output) {
   starts_began_.erase({output.name.text(), output.grant.value});
   send(agent_,
@@ -522,7 +542,7 @@ void host_actor::carry_out(const session::host_output::restarted& output) {
 }
 
 void host_actor::carry_out(const session::host_output::handing_over& output) {
-  if (output.instance.valid())
+  if (output.instance.valid() && !output.is_offered)
     instances_.at(output.instance).state->set_reason(output.reason);
   log_.info("handing over singleton", {{"name", output.name.text()},
                                        {"token", output.grant.value},

@@ -25,6 +25,7 @@
 
 #include "actors/common/instance_state.hpp"
 #include "actors/common/local_messages.hpp"
+#include "actors/common/lock_holders.hpp"
 #include "actors/config/written_for.hpp"
 #include "actors/durable/durable_types.hpp"
 #include "actors/durable/save_messages.hpp"
@@ -125,7 +126,7 @@ public:
              std::shared_ptr<const message_post> post = nullptr,
              std::shared_ptr<const type_meters> meters = nullptr,
              std::shared_ptr<const net::mailbox_settings> mailboxes = nullptr,
-             release_policies policies = {});
+             release_policies policies = {}, std::shared_ptr<const lock_holders> holders = nullptr);
 
   caf::behavior make_behavior() override;
   void on_exit() override;
@@ -139,6 +140,8 @@ protected:
 
 private:
   using clock = std::chrono::steady_clock;
+
+  static constexpr const char* job_runs_text = "a job of it runs";
 
   /// How long an instance or a child has had work, and has given no sign of life.
   struct silence {
@@ -211,6 +214,7 @@ private:
   void carry_out(const session::host_output::started& output);
   void carry_out(const session::host_output::start_failed& output);
   void carry_out(const session::host_output::ended& output);
+  void carry_out(const session::host_output::declined& output);
   void carry_out(const session::host_output::backing_off& output);
   void carry_out(const session::host_output::restarted& output);
   void carry_out(const session::host_output::handing_over& output);
@@ -234,6 +238,8 @@ private:
   /// Takes the result of a survey, and adds and removes what the instance's rule says.
   [[nodiscard]] net::work_kinds work_that_counts(const instance& running,
                                                  net::work_kinds found) const;
+  /// R22: what the instance would lose in a move, for people. Empty: nothing.
+  [[nodiscard]] std::string cost_of_move(const instance& running) const;
   /// For people: that work, and what to do if it never ends.
   [[nodiscard]] std::string describe_work(const instance& running) const;
   /// Empty unless the singleton is being handed over.
@@ -294,6 +300,7 @@ private:
   std::shared_ptr<const detail::lease_view> lease_;
   /// Null: the mailboxes of instances have no limit.
   std::shared_ptr<const net::mailbox_settings> mailboxes_;
+  std::shared_ptr<const lock_holders> lock_holders_;
   caf::actor agent_;
   std::optional<net::io_watch> io_watch_;
   std::map<local_actor_id, instance> instances_;

@@ -109,13 +109,17 @@ void host_actor::look_for_stall(instance& running) {
     probe_member(running, running.actor, traffic, running.silent);
   else
     running.silent = {};
-  // A kill cannot interrupt a handler, and would only lose the messages behind it.
-  if (policies_.passivation_ends_await && running.silent.passes >= passes_until_why_tells
-      && traffic.is_probing() && net::waits_for_message(running.actor))
-    host_.on_stalled(boot_now(), local_actor_id{running.actor->id()}, running.silent.since);
   std::erase_if(running.busy_children, [](const auto& child) { return !child.second.is_seen; });
   for (auto& [id, child] : running.busy_children)
     child.is_seen = false;
+  if (const auto early = stall_of(running, passes_until_why_tells)) {
+    // A kill cannot interrupt a handler, and would only lose the messages behind it.
+    const bool awaits = !early->in_child && net::waits_for_message(running.actor);
+    const auto now = boot_now();
+    host_.on_stalled(now, local_actor_id{running.actor->id()},
+                     now - std::chrono::seconds{early->seconds},
+                     awaits && policies_.passivation_ends_await);
+  }
   const auto stall = stall_of(running, passes_until_stalled);
   const bool was_stalled = std::exchange(running.is_stalled, stall.has_value());
   if (was_stalled && !stall)

@@ -86,7 +86,23 @@ bool children_wait_for_messages(const caf::abstract_actor& parent) {
   return all_wait;
 }
 
+bool holds_lock(const lock_holders& holders, const caf::abstract_actor& actor) {
+  bool holds = holders.contains(actor.id());
+  for (auto& child : children_of(actor)) {
+    holds = holds || holds_lock(holders, *child->get());
+    const net::guest last{std::move(child)};
+  }
+  return holds;
+}
+
 } // namespace
+
+std::string host_actor::cost_of_move(const instance& running) const {
+  if (running.state->runs_jobs())
+    return job_runs_text;
+  const bool holds = lock_holders_ && holds_lock(*lock_holders_, *running.actor->get());
+  return holds ? "it or one of its children holds a lock" : "";
+}
 
 void host_actor::survey(const instance& running, bool is_for_hand_over, int pass) {
   // An instance may send itself messages for ever. The next one goes on with an alarm that is due.
@@ -118,6 +134,9 @@ void host_actor::report_activity(const instance& running, bool active) {
 
 void host_actor::carry_out(const session::host_output::check_requests& output) {
   auto& running = instances_.at(output.instance);
+  if (host_.is_offered(output.instance))
+    if (const auto cost = cost_of_move(running); !cost.empty())
+      return host_.on_cost(boot_now(), output.instance, cost);
   if (!running.own_messages_until)
     running.own_messages_until = boot_now() + own_messages_patience_;
   // A child that is in an `.await` never gets to the survey.

@@ -315,6 +315,11 @@ struct validator {
            && check_text(x.reason, why);
   }
 
+  bool operator()(const move_declined& x) const {
+    return check_origin(x.from, why) && check_term(x.name, why) && check_token(x.grant, why)
+           && check_text(x.reason, why);
+  }
+
   bool operator()(const singleton_crashed& x) const {
     return check_origin(x.from, why) && check_term(x.name, why) && check_token(x.grant, why);
   }

@@ -647,11 +647,24 @@ struct balance_step {
 
   index planned_at;
   std::vector<move> moves;
-  /// How many hosts the plan has left out, because they keep crashing.
+  /// How many hosts the plan has left out, for example because they keep crashing.
   std::uint64_t left_out = 0;
 
   [[nodiscard]] static std::uint64_t level() { return balance_level; }
   void fields(auto& archive) { archive(planned_at, moves, left_out); }
+};
+
+/// R22: the instance stays on its host, and the nodes that have let go of it are told so. Without
+/// `offer`, it only tells them again: a node has let go after the offer was declined.
+struct move_declined {
+  origin from;
+  term name;
+  token grant;
+  index offer;
+  std::string reason; ///< for people
+
+  [[nodiscard]] static std::uint64_t level() { return offer_level; }
+  void fields(auto& archive) { archive(from, name, grant, offer, reason); }
 };
 
 /// Append only: the position is the number in the log. A new command needs a new feature level.
@@ -660,7 +673,7 @@ using command =
                resolve, forget, started, start_failed, singleton_exited, put, certify_end, drain,
                reap, set_level, advance_clock, backing_off, control, rebalance, save, set_quota,
                record_call, erase_entry, singleton_crashed, record_backup, record_order,
-               balance_step>;
+               balance_step, move_declined>;
 
 template <class Command>
 concept has_reply = requires {

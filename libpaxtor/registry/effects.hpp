@@ -141,10 +141,13 @@ struct hand_over {
   term name;
   token grant;
   stop_reason reason = stop_reason::drain;
+  /// R22: if valid(), the entry that has offered this move. The host may answer with
+  /// `move_declined`. One before 0.9.0 skips this field, and obeys.
+  index offer{};
   void fields(auto& archive) {
     // A drain is not written, so it has the bytes that it had before there were other reasons.
     auto written = reason == stop_reason::drain ? stop_reason::none : reason;
-    archive(name, grant, unless_default{written});
+    archive(name, grant, unless_default{written}, unless_default{offer});
     if (written != stop_reason::none && written != reason)
       reason = written;
   }

@@ -15,9 +15,11 @@
 namespace paxtor::registry {
 
 /// Raised whenever the bytes change their meaning. It is part of each image. This one is written
-/// at feature level 5. It adds what the automatic rebalance remembers (R22).
+/// at feature level 6. It adds offered moves, their setbacks, and the crashes of hosts (R22).
+inline constexpr std::uint64_t level_6_image = 14;
+inline constexpr std::uint64_t image_version = level_6_image;
+/// Written at feature level 5. It adds what the automatic rebalance remembers (R22).
 inline constexpr std::uint64_t level_5_image = 13;
-inline constexpr std::uint64_t image_version = level_5_image;
 /// Written at level 4. It has the layout of the next, and may have singletons that are held.
 inline constexpr std::uint64_t level_4_image = 12;
 /// Written at feature level 3. It has the layout of the next, and tells Paxtor 0.3.0 that it is too

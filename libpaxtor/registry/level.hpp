@@ -18,7 +18,8 @@ namespace paxtor::registry {
 ///   moving (C18), the feed of changes (D9), and reports about several singletons (R16).
 /// - Level 4 adds image 12, and the orders that hold a singleton or redefine it (C20).
 /// - Level 5 adds image 13, shares by capacity, and the command `balance_step` (R22).
-inline constexpr std::uint64_t newest_level = 5;
+/// - Level 6 adds image 14, moves that a host may decline, and the count of its crashes (R22).
+inline constexpr std::uint64_t newest_level = 6;
 /// S8: from this level on, the log knows the ttl of each session.
 inline constexpr std::uint64_t own_ttl_level = 2;
 /// R12 to R14: from this level on, locks can be shared, observed and delayed.
@@ -69,6 +70,9 @@ inline constexpr std::uint64_t hold_level = 4;
 /// R22: from this level on, a host's share follows its capacity, a rebalance takes the names in the
 /// order of their hashes, and the leader can rebalance by itself.
 inline constexpr std::uint64_t balance_level = 5;
+/// R22: from this level on, an automatic move is an offer, no failure halts the leader's rebalance,
+/// and the registry counts the crashes of each host.
+inline constexpr std::uint64_t offer_level = 6;
 
 /// The number of each phase is stored in images.
 enum class cluster_phase : std::uint8_t {

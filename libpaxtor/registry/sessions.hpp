@@ -80,6 +80,8 @@ struct session {
   } of_hosted;
   /// R22: those of `hosted` that do not end, and whose type `allows_rebalance`. Only while open.
   std::uint64_t rebalanced_load = 0;
+  /// The same for each type. A type may have no row.
+  std::map<std::string, std::uint64_t> rebalanced_by_type;
   /// Some of `hosted`, among them all that `remembers_failures`: the end of the host judges these.
   std::set<name_it, by_name> with_failures;
   /// An operator wants it empty of singletons: it gets no new ones. Open sessions only.

@@ -32,7 +32,8 @@ enum class move_cause : std::uint8_t {
   drain,
   operator_order, ///< a move; below level 5 also a rebalance
   rebalance,
-  automatic_rebalance,
+  automatic_rebalance, ///< at level 5
+  offer,               ///< the automatic rebalance from level 6 on: its host may decline
 };
 
 /// An order that ends an instance so that the next one starts on another host.
@@ -91,13 +92,15 @@ struct running {
   std::optional<stop_order> deferred{};
 };
 
-/// Its host is told to hand it over. Next: `starting` when it has ended, or no record after a stop.
+/// Its host is told to hand it over. Next: `starting` when it has ended, or no record after a stop;
+/// or `running`, if the host declines an offer.
 struct ending {
   session_id host;
   local_actor_id actor;
   /// The entry that told the host.
   index asked_at;
-  /// A stop or a restart may replace a move, but no move replaces them.
+  /// A stop or a restart may replace a move, but no move replaces them. Every order replaces an
+  /// offer.
   std::variant<move_order, stop_order> reason;
 };
 
@@ -185,6 +188,10 @@ struct singleton {
   /// The last error, for people.
   [[nodiscard]] const std::string& problem() const;
 
+  /// R22: it is `ending` only if its host agrees.
+  [[nodiscard]] bool is_offered() const {
+    return move() != nullptr && move()->cause == move_cause::offer;
+  }
   /// An operator has stopped it, so its end is final.
   [[nodiscard]] bool is_stopped() const { return order() && order() != stop_order::restart; }
   /// It should run though nobody sends it a message (R10, C5).

@@ -22,6 +22,7 @@
 
 #include "libpaxtor/session/join/joining.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
+#include "libpaxtor/session/wire/address_probe.hpp"
 #include "net/caf/remoting/settle.hpp"
 #include "net/caf/runtime/atoms.hpp"
 #include "net/links/hub_counters.hpp"
@@ -72,6 +73,8 @@ struct hub_options {
   std::size_t max_links = 4096;
   /// L5: how long a voter with an empty store listens for an older cluster before it may found one.
   std::chrono::milliseconds founding_wait{0};
+  /// False: each session::address_probe succeeds without a call.
+  bool probes_hosts = true;
 };
 
 /// Messages from the hub to `listener`:
@@ -98,6 +101,7 @@ struct hub_options {
 ///                               is one, or another node answers there
 ///   (session::formation_stored), (session::openings_stored)  answers to a voter_order
 ///   (voters_atom, voters_now)   the voters by this node's own log
+///   (session::address_probe)       the learner gets a session::probe_result
 ///   (cut_wires_atom)            cut all connections for users' messages that are open now
 ///   (session::level_applied)    the feature level by this node's own log
 ///   (status_atom)               answers hub_counters
@@ -158,3 +162,5 @@ PAXTOR_MESSAGE_TYPE(paxtor::session::voter_order)
 PAXTOR_MESSAGE_TYPE(paxtor::session::formation_stored)
 PAXTOR_MESSAGE_TYPE(paxtor::session::openings_stored)
 PAXTOR_MESSAGE_TYPE(paxtor::session::level_applied)
+PAXTOR_MESSAGE_TYPE(paxtor::session::address_probe)
+PAXTOR_MESSAGE_TYPE(paxtor::session::probe_result)

@@ -218,6 +218,26 @@ void hub_actor::try_hint(const session::hint_call& call) {
   });
 }
 
+// A node of any release refuses a caller that has its own id, in words of their own. So that answer
+// proves who listens there, and makes no link that could replace the present one.
+void hub_actor::probe(const session::address_probe& host) {
+  const auto tell = [learner = caf::actor_cast<caf::actor_addr>(options_.boxes[mailbox::learner]),
+                     session = host.session](std::string problem) {
+    post_to(learner, session::probe_result{session, std::move(problem)});
+  };
+  const auto where = parse_endpoint(host.endpoint);
+  if (!options_.probes_hosts || host.node == join_.self().node)
+    return tell({});
+  if (!where)
+    return tell("that is no address");
+  connector_->dial(
+    {*where, node_preamble, host.node.value, options_.dial_timeout},
+    [tell](const dial_result& result) {
+      const bool is_other = result.socket.fd() >= 0 || result.why.empty();
+      tell(result.reached_self ? "" : is_other ? "another node answers there" : result.why);
+    });
+}
+
 bool hub_actor::takes_from_afar(const caf::mailbox_element& what) const {
   const auto& content = what.content();
   if (what.mid.is_response())
@@ -347,6 +367,7 @@ caf::behavior hub_actor::make_behavior() {
       join_.step(done);
       follow_joining();
     },
+    [this](const session::address_probe& host) { probe(host); },
     [this](cut_wires_atom) {
       for (const auto& [node, link] : links_)
         wires_->cut(node);

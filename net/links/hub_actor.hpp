@@ -181,6 +181,7 @@ private:
   void end_hinted_call(const connection_ptr& which, session::hint_outcome outcome);
 
   // -- hub_actor.cpp ------------------------------------------------------------------------------
+  void probe(const session::address_probe& host);
   void try_target(std::uint64_t id, target& one);
   void try_hint(const session::hint_call& call);
   /// Makes a connection for users' messages.

@@ -154,6 +154,7 @@ struct metrics {
     gauge quarantined;
     gauge waiting_for_host;
     gauge imbalanced;
+    gauge host_warnings;
     gauge states;
     gauge state_bytes;
     gauge state_quota;

@@ -351,7 +351,8 @@ TEST_CASE_FIXTURE(reader_stage, "subscription: an instance that lasts ends the b
   CHECK(logged_by(end_instance).find("keeps ending") == std::string::npos);
 }
 
-TEST_CASE_FIXTURE(reader_stage, "subscription: failures lengthen the pause, and other ends do not") {
+TEST_CASE_FIXTURE(reader_stage,
+                  "subscription: failures lengthen the pause, and other ends do not") {
   auto reason = caf::exit_reason::user_shutdown;
   SUBCASE("ordinary ends") {}
   SUBCASE("failures") {

@@ -81,8 +81,7 @@ void balance_trial::check_share_of(const std::string& host) {
   const auto& state = log().state();
   const auto members = state.ask(registry::query_members{}).members;
   const auto full = std::ranges::find(members, host, &node_report::node);
-  // Some instances take too long to end, also in the calm, and that halts the round.
-  if (all_.judge.closed() || state.balance().round.halted_by || full == members.end()
+  if (all_.judge.closed() || state.balance().is_halted() || full == members.end()
       || std::ranges::any_of(members, &node_report::drained))
     return;
   ++all_.counts.balance_trials;

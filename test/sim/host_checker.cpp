@@ -92,6 +92,7 @@ verdict host_checker::judge(time_point now, const session::host_output::any& out
       [&](const out::handing_over& x) {
         auto& hosted = all_.at({x.name, x.grant});
         hosted.handing_over_since = hosted.handing_over_since.value_or(now);
+        hosted.is_offered = x.is_offered;
         hosted.is_passivated = x.reason == stop_reason::idle || x.reason == stop_reason::retire;
         const auto idle = limits_.capacity == 0
                             ? hosted.times.idle_timeout
@@ -104,8 +105,18 @@ verdict host_checker::judge(time_point now, const session::host_output::any& out
                               || hosted.open_requests > 0),
                         x.name, " is passivated, but is not idle");
       },
+      [&](const out::declined& x) {
+        if (const auto known = all_.find({x.name, x.grant});
+            known != all_.end() && x.offer.valid()
+            && std::exchange(known->second.is_offered, false))
+          known->second.handing_over_since.reset();
+        lossless_.erase(x.instance);
+        return verdict{};
+      },
       [&](const out::peer_timed_out& x) {
         auto& hosted = all_.at({x.name, x.grant});
+        if (hosted.is_offered)
+          return wrong_if(true, x.name, " is moved by an offer before a node has let go");
         hosted.peer_timed_out = true;
         if (hosted.is_passivated)
           return wrong_if(now < hurries_from_, x.name, " is passivated before a node has let go");
@@ -115,6 +126,8 @@ verdict host_checker::judge(time_point now, const session::host_output::any& out
       },
       [&](const out::ask_to_exit& x) {
         const auto& hosted = of(x.instance);
+        if (hosted.is_offered && x.requests_open)
+          return wrong_if(true, x.name, " is moved by an offer with work left");
         if (!hosted.peer_timed_out)
           lossless_.insert(x.instance);
         return wrong_if(hosted.open_requests > 0 && now < hurries_from_
@@ -124,6 +137,8 @@ verdict host_checker::judge(time_point now, const session::host_output::any& out
       },
       [&](const out::kill& x) {
         const auto& hosted = of(x.instance);
+        if (hosted.is_offered && !hosted.stopped)
+          return wrong_if(true, x.name, " is killed by an offer");
         return wrong_if(!hosted.stopped
                           && now - hosted.handing_over_since.value_or(now) < limits_.move_timeout,
                         x.name, " is killed before its time is up");

@@ -56,6 +56,7 @@ private:
     time_point failed_at;
     std::optional<time_point> handing_over_since;
     bool is_passivated = false;
+    bool is_offered = false;
     bool peer_timed_out = false;
     bool stopped = false;
     /// Its restart began with a load, so a hand-over since then does not prevent the spawn.

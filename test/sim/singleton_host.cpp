@@ -80,7 +80,8 @@ void singleton_host::loaded(const session::load_result& outcome) {
 }
 
 void singleton_host::hand_over(const registry::hand_over& what) {
-  use([&](time_point now) { host_.on_hand_over(now, what); });
+  const bool declines = what.offer.valid() && random_.chance(20);
+  use([&](time_point now) { host_.on_hand_over(now, what, declines ? "a job runs" : ""); });
 }
 
 void singleton_host::fenced(const std::vector<local_actor_id>& singletons) {
@@ -195,7 +196,11 @@ void singleton_host::carry_out(const session::host_output::any& output) {
         checker_.alarm_read(x.instance, alarm);
         host_.on_idle_checked(node_.now(), x.instance, active, alarm);
       },
-      [&](const out::check_requests& x) { check_work(x); },
+      [&](const out::check_requests& x) {
+        if (host_.is_offered(x.instance) && random_.chance(10))
+          return host_.on_cost(node_.now(), x.instance, "a job has begun");
+        check_work(x);
+      },
       [&](const out::ask_to_exit& x) {
         if (all_.deploys && x.requests_open)
           all_.judge.hear(
@@ -231,6 +236,14 @@ void singleton_host::carry_out(const session::host_output::any& output) {
           x.reason == session::ended_idle || x.reason == session::ended_retired ? 1 : 0;
         tell_agent([x](auto& to, auto now) {
           to.singleton_exited(now, x.name, x.grant, x.failed, x.reason);
+        });
+      },
+      [&](const out::declined& x) {
+        note(x, "stays: " + x.reason);
+        if (const auto running = instances_.find(x.instance); running != instances_.end())
+          running->second.asked_to_exit = false;
+        tell_agent([x](auto& to, auto now) {
+          to.declined(now, {{}, x.name, x.grant, x.offer, x.reason});
         });
       },
       [&](const out::backing_off& x) {

@@ -8,126 +8,15 @@
 
 #include <nlohmann/json.hpp>
 
-#include "libpaxtor/session/voter/balancer.hpp"
-#include "test/unit/cluster_world.hpp"
+#include "test/unit/balance_fleet.hpp"
 
 namespace balance_test {
 
 using namespace paxtor;
 using namespace paxtor::registry;
 using namespace paxtor::registry::test;
+using namespace paxtor::registry::test::balance;
 using namespace std::chrono_literals;
-
-namespace {
-
-using loads = std::map<std::string, int>;
-using paxtor::session::balancer;
-
-constexpr auto calm = 10s;
-
-struct host_setup {
-  std::uint64_t capacity = 0;
-  std::map<std::string, std::string> labels{};
-  std::uint64_t schema = 1;
-  /// "task" is a plain type, and "job" a durable one.
-  std::vector<std::string> types{"job", "task"};
-};
-
-host_setup built_as(const std::string& build) {
-  return {.labels = {{build_label, build}}};
-}
-
-singleton_spec task() {
-  auto spec = job();
-  spec.type = "task";
-  return spec;
-}
-
-struct fleet : cluster_world {
-  balancer leader{calm};
-  time_point now{};
-  int steps = 0;
-  /// How often the leader has proposed to move each key.
-  std::map<term, int> moved;
-
-  explicit fleet(std::uint64_t level = balance_level) : cluster_world(0, false, level) {}
-
-  void add(const std::string& name, host_setup setup = {}) {
-    setup.types.push_back(schema_tag("job", setup.schema));
-    nodes[name] = node_id{next_node++};
-    hosts[name] =
-      ask(open_session{
-            nodes[name], 1, name, {}, setup.types, setup.labels, setup.capacity, sha256(secret())})
-        .opened;
-  }
-
-  void start(const std::string& prefix, int count, const singleton_spec& spec = job()) {
-    for (int i = 0; i < count; ++i)
-      use(prefix + std::to_string(i), spec);
-    settle();
-  }
-
-  /// h1 has all jobs, and h2 has just joined.
-  void scale_out(int jobs) {
-    add("h1");
-    start("k", jobs);
-    add("h2");
-  }
-
-  [[nodiscard]] loads spread(const std::string& prefix = {}) const {
-    loads result;
-    for (const auto& name : query(query_names{.limit = max_listed}).names)
-      if (name.name.starts_with('"' + prefix))
-        ++result[name.node];
-    return result;
-  }
-
-  /// As `paxtor rebalance`. Returns the number of moves.
-  std::uint64_t rebalance_all() {
-    std::uint64_t moves = 0;
-    rebalance_report step;
-    while (!step.pass_complete) {
-      step = answered<rebalance_report>(rebalance{from(caller), 10, step.next});
-      moves += step.begun;
-      settle();
-    }
-    return moves;
-  }
-
-  std::optional<balance_step> tick() { return leader.tick(now += balancer::step_every, reg); }
-
-  balance_step next_plan() {
-    for (const auto end = now + 2 * calm; now < end;)
-      if (const auto step = tick())
-        return *step;
-    FAIL("the leader plans nothing");
-    return {};
-  }
-
-  void lead(duration time, bool hosts_obey = true) {
-    for (const auto end = now + time; now < end;) {
-      if (const auto step = tick()) {
-        ++steps;
-        for (const auto& move : step->moves)
-          ++moved[move.name];
-        apply(*step);
-        check_image();
-        if (hosts_obey)
-          settle();
-      }
-    }
-  }
-
-  [[nodiscard]] bool has_moved_twice() const {
-    return std::ranges::any_of(moved, [](const auto& one) { return one.second > 1; });
-  }
-
-  [[nodiscard]] bool warns(const std::string& text) const {
-    return leader.warning().find(text) != std::string::npos;
-  }
-};
-
-} // namespace
 
 // -- shares ---------------------------------------------------------------------------------------
 
@@ -407,7 +296,7 @@ TEST_CASE_FIXTURE(fleet, "R22: keys that come and go do not keep the others movi
   CHECK(spread()["h2"] >= 10);
 }
 
-TEST_CASE_FIXTURE(fleet, "R22: a failed start stops the leader, and the next one too") {
+TEST_CASE_FIXTURE(level_5_fleet, "R22: a failed start stops the leader, and the next one too") {
   scale_out(40);
   broken = {"h2"};
   lead(3 * calm);
@@ -422,6 +311,9 @@ TEST_CASE_FIXTURE(fleet, "R22: a failed start stops the leader, and the next one
     die("h2", killed);
     add("h2");
   }
+  SUBCASE("until the level is raised") {
+    apply(set_level{offer_level, reg.epoch()});
+  }
   SUBCASE("until an operator rebalances") {
     ask(rebalance{from(caller), 1, {}});
   }
@@ -430,7 +322,7 @@ TEST_CASE_FIXTURE(fleet, "R22: a failed start stops the leader, and the next one
   CHECK(leader.warning().empty());
 }
 
-TEST_CASE_FIXTURE(fleet, "R22: a host that keeps crashing does not repeat a failed move") {
+TEST_CASE_FIXTURE(level_5_fleet, "R22: a host that keeps crashing does not repeat a failed move") {
   scale_out(8);
   add("bad");
   broken = {"h2"};
@@ -443,7 +335,7 @@ TEST_CASE_FIXTURE(fleet, "R22: a host that keeps crashing does not repeat a fail
   CHECK(steps == 1);
 }
 
-TEST_CASE_FIXTURE(fleet, "R22: a poller that loses work in its move stops the leader") {
+TEST_CASE_FIXTURE(level_5_fleet, "R22: a poller that loses work in its move stops the leader") {
   scale_out(60);
   const auto step = next_plan();
   apply(step);

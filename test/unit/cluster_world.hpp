@@ -31,6 +31,8 @@ struct cluster_world : world {
   std::map<std::string, node_id> nodes;
   /// Hosts that cannot start anything.
   std::set<std::string> broken;
+  /// Keys whose hosts decline each offer.
+  std::set<term> busy_keys;
   std::map<session_id, std::size_t> obeyed;
   session_id caller;
 
@@ -96,7 +98,10 @@ struct cluster_world : world {
       else
         ask(started{from(host), start->name, start->grant, local_actor_id{start->grant.value}});
     } else if (const auto* end = std::get_if<hand_over>(&order)) {
-      ask(singleton_exited{from(host), end->name, end->grant, false, "handed over"});
+      if (end->offer.valid() && busy_keys.contains(end->name))
+        ask(move_declined{from(host), end->name, end->grant, end->offer, "a job runs"});
+      else
+        ask(singleton_exited{from(host), end->name, end->grant, false, "handed over"});
     }
   }
 

@@ -533,6 +533,8 @@ TEST_CASE("R5: a passivation kills an instance that stays in one await") {
     since = f.now;
     REQUIRE_FALSE(is_killed_after(29s));
   }
+  f.host.on_stalled(f.now + 1h, first, since, false); // A handler blocks.
+  REQUIRE_FALSE(is_killed_after(0s));
   CHECK(is_killed_after(1s));
   f.host.on_exited(f.now, first, true, "killed");
   CHECK(f.take_one<out::ended>().reason.find("killed at move_timeout") != std::string::npos);
@@ -939,6 +941,201 @@ TEST_CASE("singleton host: the end of a move names the node whose handle has ove
   CHECK(f.take_one<out::ended>().reason.starts_with(std::string{session::ended_with_loss}
                                                     + "node web-1 dropped"));
   CHECK_FALSE(f.host.on_handle_overflow(f.name, grant, "web-1"));
+}
+
+// -- offers (R22) ---------------------------------------------------------------------------------
+
+namespace {
+
+/// Alice has the handle, and the host has accepted an offer.
+struct offered : fixture {
+  static constexpr paxtor::index entry{20};
+
+  offered() {
+    start(idle_times);
+    ask(alice);
+    offer();
+    REQUIRE(take_one<out::handing_over>().is_offered);
+    REQUIRE(take_one<out::ask_to_let_go>().peer == alice);
+  }
+
+  void offer(const std::string& cost = {}) {
+    host.on_hand_over(now, {name, grant, stop_reason::move, entry}, cost);
+  }
+  void let_go(peer_id peer = alice) { host.on_let_go(now, peer, name, grant); }
+  void report(work_left work) {
+    const auto checks = take<out::check_requests>();
+    REQUIRE(!checks.empty());
+    host.on_requests_checked(now, first, work, checks.back().round);
+  }
+  [[nodiscard]] bool serves() {
+    (void)take<out::give_handle>();
+    ask(bob);
+    return take<out::give_handle>().size() == 1;
+  }
+};
+
+} // namespace
+
+TEST_CASE_FIXTURE(offered, "offer: it waits for a backlog of any length, and then moves") {
+  let_go();
+  for (int checks = 0; checks < 1000; ++checks) {
+    report(work_left::backlog);
+    wake();
+  }
+  REQUIRE(now > time_point{1h} + 10min);
+  report(work_left::waiting); // The wait for a reply begins only now.
+  wake();
+  report(work_left::none);
+  CHECK(take<out::declined>().empty());
+  CHECK_FALSE(take_one<out::ask_to_exit>().requests_open);
+  host.on_exited(now, first, false, "end");
+  CHECK(take_one<out::ended>().reason == "end");
+  CHECK(host.empty());
+}
+
+TEST_CASE_FIXTURE(offered, "offer: it is called off where a move would cost something") {
+  const auto began = now;
+  duration expected = 2500ms;
+  SUBCASE("a node is silent") {
+    wake();
+  }
+  SUBCASE("it waits for a reply") {
+    let_go();
+    for (report(work_left::waiting); host.is_offered(first) && now < began + 1min;)
+      wake(), report(work_left::waiting);
+  }
+  SUBCASE("it makes no progress") {
+    let_go();
+    report(work_left::backlog);
+    for (; host.is_offered(first) && now < began + 1min; host.on_stalled(now, first, began, false))
+      now += 1s;
+    expected = 30s;
+  }
+  SUBCASE("a job has begun") {
+    host.on_cost(now, first, "a job runs");
+    expected = 0s;
+  }
+  SUBCASE("a handle has overflowed") {
+    let_go();
+    REQUIRE(host.on_handle_overflow(name, grant, "web-1"));
+    report(work_left::backlog);
+    expected = 0s;
+  }
+  SUBCASE("it does not quit") {
+    let_go();
+    exit();
+    wake();
+    expected = 30s;
+  }
+  const auto declined = take_one<out::declined>();
+  CHECK(declined.offer == entry);
+  CHECK(declined.instance == first);
+  CHECK(now - began == expected);
+  CHECK(take<out::ask_to_exit>().empty());
+  CHECK(take<out::kill>().empty());
+  CHECK(take<out::peer_timed_out>().empty());
+  CHECK(serves());
+  // Its idle timer runs again.
+  wake();
+  take_one<out::check_idle>();
+  host.on_exited(now, first, false, "end");
+  CHECK(take_one<out::ended>().reason == "end");
+  host.on_peer_gone(now, alice);
+  CHECK(host.empty());
+}
+
+TEST_CASE_FIXTURE(offered, "offer: the next one is declined before any handle closes") {
+  std::string cost;
+  SUBCASE("while a node is still silent") {
+    wake();
+  }
+  SUBCASE("if it has ignored an exit message") {
+    let_go();
+    exit();
+    wake();
+  }
+  SUBCASE("if it has a cost") {
+    let_go();
+    host.on_cost(now, first, cost = "a job runs");
+  }
+  SUBCASE("if it has retired meanwhile") {
+    let_go();
+    host.on_retire(now, first);
+    host.on_cost(now, first, "a job runs");
+    CHECK(take_one<out::handing_over>().reason == stop_reason::retire);
+  }
+  SUBCASE("if its node leaves") {
+    let_go();
+    host.on_cost(now, first, "a job runs");
+    host.on_leaving(now, 1h);
+  }
+  take_one<out::declined>();
+  offer(cost);
+  CHECK_FALSE(take_one<out::declined>().instance.valid());
+  CHECK(take<out::handing_over>().empty());
+}
+
+TEST_CASE_FIXTURE(offered, "offer: a late answer counts for nothing, and its node is told again") {
+  peer_id late = alice;
+  SUBCASE("it had the handle") {}
+  SUBCASE("it was denied the handle") {
+    let_go();
+    ask(late = bob);
+    take_one<out::deny_handle>();
+    CHECK(take_one<out::ask_to_let_go>().peer == bob);
+  }
+  host.on_cost(now, first, "a job runs");
+  take_one<out::declined>();
+  (void)take<out::check_requests>();
+  let_go(late);
+  CHECK_FALSE(take_one<out::declined>().offer.valid());
+
+  ask(alice);
+  offer();
+  host.on_cost(now, first, "a job runs");
+  (void)take<out::declined>();
+  hand_over();
+  let_go();
+  CHECK(take<out::check_requests>().empty());
+  CHECK(take<out::declined>().empty());
+  let_go();
+  take_one<out::check_requests>();
+}
+
+TEST_CASE_FIXTURE(offered, "offer: its check does not count for the next hand-over") {
+  let_go();
+  const auto old = take_one<out::check_requests>();
+  host.on_cost(now, first, "a job runs");
+  hand_over();
+  host.on_requests_checked(now, first, work_left::none, old.round);
+  CHECK(take<out::ask_to_exit>().empty());
+  report(work_left::none);
+  take_one<out::ask_to_exit>();
+}
+
+TEST_CASE_FIXTURE(offered, "offer: an order or a leave makes an ordinary hand-over of it") {
+  let_go();
+  report(work_left::backlog);
+  now += 1h;
+  duration expected = 15s;
+  SUBCASE("an operator's move") {
+    host.on_hand_over(now, {name, grant, stop_reason::move});
+  }
+  SUBCASE("the end of a grace period") {
+    host.on_leaving(now - 8s, 12s);
+    expected = 1s;
+  }
+  const auto began = now;
+  pass(0s);
+  CHECK_FALSE(take_one<out::handing_over>().is_offered);
+  host.on_cost(now, first, "a job runs");
+  for (report(work_left::waiting); take<out::ask_to_exit>().empty() && now < began + 1min;)
+    wake(), report(work_left::waiting);
+  CHECK(now - began == expected);
+  wake();
+  take_one<out::kill>();
+  CHECK(take<out::declined>().empty());
 }
 
 } // namespace host_test

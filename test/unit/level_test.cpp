@@ -83,7 +83,7 @@ TEST_CASE("V1: the level is raised only when every voter applies it") {
   // An upgraded cluster neither pauses nor changes its tokens.
   CHECK(standing_of(cluster).phase == cluster_phase::serving);
   CHECK(standing_of(cluster).last.value < 1000);
-  CHECK(registry::version_of_image(cluster.at(a).machine().image().view()) == 13);
+  CHECK(registry::version_of_image(cluster.at(a).machine().image().view()) == 14);
 }
 
 TEST_CASE("V1: the set_level of a deposed leader has no effect") {
@@ -103,7 +103,7 @@ TEST_CASE("V1: a standby below the level does not become a voter") {
   cluster.start(voter_id{4}, "d");
   const auto answer = cluster.change({0, voter_change::add, "d", {}, {}});
   CHECK(answer.state == change_state::refused);
-  CHECK(answer.why.find("too old for feature level 5") != std::string::npos);
+  CHECK(answer.why.find("too old for feature level 6") != std::string::npos);
 }
 
 TEST_CASE("V1: a new cluster starts at the lowest level of its founders") {

@@ -207,6 +207,8 @@ std::vector<sample> samples() {
     {record_order{from, name, "drop"}, "921a9393cd012cce0001117007a75b2261222c315da464726f70"},
     {balance_step{paxtor::index{5}, {{name, token{11}, session_id{6}}}, 2},
      "921b93059193a75b2261222c315d0b0602"},
+    {move_declined{from, name, token{11}, paxtor::index{5}, "job"},
+     "921c9593cd012cce0001117007a75b2261222c315d0b05a36a6f62"},
     {drain{from, "n1", false}, "920d9393cd012cce0001117007a26e31c2"},
     {reap{40}, "920e9128"},
     {set_level{1, ballot{4, voter_id{5}}, true}, "920f9301920405c3"},

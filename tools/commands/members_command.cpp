@@ -44,13 +44,24 @@ void print_voters(const voter_set& all) {
   out.print(std::cout);
 }
 
+/// The end of a hash, which is enough to tell builds apart. Only a host has one.
+std::string show_build(const node_report& node) {
+  constexpr std::size_t digits = 8;
+  const auto label = node.labels.find(registry::build_label);
+  if (label == node.labels.end())
+    return "-";
+  return label->second.substr(label->second.size() - std::min(label->second.size(), digits));
+}
+
 void print_nodes(const member_list& all) {
-  table out{{"NODE", "ADDRESS", ">LOCKS", ">WAITS", ">SINGLETONS", ">SILENT", ">TTL", "TYPES"}};
+  table out{
+    {"NODE", "ADDRESS", ">LOCKS", ">WAITS", ">SINGLETONS", ">SILENT", ">TTL", "TYPES", "BUILD"}};
   for (const auto& one : all.members) {
     out.add({one.node, show(one.endpoint), std::to_string(one.locks), std::to_string(one.waits),
              std::to_string(one.singletons), one.open ? show(one.silent) : "gone",
              one.ttl ? duration_text(*one.ttl) : "-",
-             join_text(one.types, ",") + (one.drained ? " (drained)" : "")});
+             join_text(one.types, ",") + (one.drained ? " (drained)" : ""),
+             one.types.empty() ? "" : show_build(one)});
   }
   out.print(std::cout);
   if (all.more)

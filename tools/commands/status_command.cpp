@@ -73,6 +73,8 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
   row("locks",
       std::to_string(counts.locks) + " held, " + std::to_string(counts.waiters) + " waiting");
   row("names", std::to_string(counts.names) + " singletons");
+  if (!counts.rebalance.empty())
+    row("rebalance", counts.rebalance);
   row("entries", std::to_string(counts.entries));
   if (counts.level > 0)
     row("state", show_state_usage(counts) + ", alarms: " + std::to_string(counts.alarms));

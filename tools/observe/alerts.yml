@@ -156,6 +156,14 @@ groups:
           action: >-
             'paxtor names' shows which one, and 'paxtor why NAME' names the node. Read that node's log, mend the cause, and
             run 'paxtor singleton lift NAME'.
+      - alert: PaxtorHostInTrouble
+        expr: max by (job) (paxtor_cluster_host_warnings) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A host keeps crashing, cannot be reached, or cannot start the singletons that move to it.
+          action: >-
+            'paxtor status' names the host and the cause. Read that host's log, and check its option advertise.
       - alert: PaxtorHostsUneven
         expr: max by (job) (paxtor_cluster_imbalanced) > 0
         for: 15m

@@ -6,6 +6,7 @@ import {locksAddress} from './locks.js';
 import {
   count,
   duration,
+  hostWarnings,
   inGoodOrder,
   isMadeUp,
   lockAmounts,
@@ -99,9 +100,12 @@ function showHeadline() {
   const {level, text} = summary(latest.voters, leader);
   const failing = activity?.failing ?? [];
   const stalled = activity?.stalled ?? [];
-  find('#summary').dataset.level = level === 'good' && failing.length + stalled.length > 0 ? 'warn' : level;
+  const hosts = hostWarnings(counts);
+  const hasTrouble = failing.length + stalled.length + hosts.length > 0;
+  find('#summary').dataset.level = level === 'good' && hasTrouble ? 'warn' : level;
   fill(
     find('#verdict'),
+    hosts,
     stalls(stalled),
     failures(failing),
     leader && [el('bdi', {class: 'strong'}, visible(leader)), ' leads. '],

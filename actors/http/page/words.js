@@ -275,6 +275,14 @@ export const spoken = parts =>
     })
     .join('');
 
+/// The first of the leader's warnings about hosts, as sentences.
+export function hostWarnings(counts) {
+  const most = 2;
+  const all = counts.host_warnings ?? [];
+  const sentences = all.slice(0, most).map(text => `${visible(text).replace(/^n/, 'N')}. `);
+  return all.length > most ? [...sentences, 'paxtor status has more warnings about hosts. '] : sentences;
+}
+
 /// The state of the cluster in one sentence, and how serious it is: "good", "warn" or "bad".
 export function summary(voters, leader) {
   if (voters.length === 0) return {level: 'warn', text: 'The voters are not known yet.'};

@@ -330,6 +330,9 @@ void add_log(page& to, const net::metrics& from) {
   to.show("paxtor_cluster_imbalanced",
           "On the leader: 1 while paxtor status says that the singletons are spread unevenly",
           learner.imbalanced);
+  to.show("paxtor_cluster_host_warnings",
+          "On the leader: warnings of hosts that keep crashing, or that get no automatic moves",
+          learner.host_warnings);
   to.count("paxtor_sessions_ended_total", "On the leader: node sessions that ended, by reason", 0);
   for (auto reason = 0; reason <= static_cast<int>(end_reason::forced); ++reason)
     to.label("reason", to_string(static_cast<end_reason>(reason))).counter.value =

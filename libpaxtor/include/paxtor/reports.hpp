@@ -508,13 +508,18 @@ struct cluster_counts {
   /// For people: which hosts have been very uneven for a while, and what to do. Empty: none have.
   /// Only `cluster::counts` tells it.
   std::string imbalance{};
+  /// For people: whether the automatic rebalance is on, and what it waits for. It begins with "on"
+  /// or "off", and is empty if the leader is older than 0.9.0.
+  std::string rebalance{};
+  /// For people: the hosts that keep crashing, cannot be reached, or fail their moves. At most 20.
+  std::vector<std::string> host_warnings{};
   bool operator==(const cluster_counts&) const = default;
   void fields(auto& archive) {
     archive(sessions, expired_with_strict_locks, locks, owners, waiters, names, entries, last_index,
             round, leader, level, granting, quarantined, waiting_for_host, states, state_bytes,
             state_quota, alarms, next_alarm, unreadable_states, states_near_limit, stuck_outboxes,
             last_backup, next_alarm_key, quarantined_key, waiting_key, unreadable_type,
-            unfinished_imports, imbalance);
+            unfinished_imports, imbalance, rebalance, host_warnings);
   }
 };
 

@@ -343,7 +343,8 @@ std::uint64_t machine::next_receipt_expiry_ms() const {
 
 balance_view machine::balance() const {
   const auto& singletons = impl_->singletons;
-  return {impl_->who, singletons.records(), impl_->held, singletons.round(), impl_->last};
+  return {impl_->who,         singletons.records(), impl_->held,
+          singletons.round(), singletons.crashes(), impl_->last};
 }
 
 std::uint64_t machine::next_wake_ms() const {

@@ -4,19 +4,27 @@
 
 namespace paxtor::registry {
 
-void balance_round::on_step(std::uint64_t hosts_left_out) {
-  if (began_at.valid() && hosts_left_out >= left_out)
-    return;
-  began_at = {};
-  left_out = hosts_left_out;
+void balance_round::on_step(std::uint64_t hosts_left_out, std::uint64_t level) {
+  if (hosts_left_out < left_out)
+    began_at = {};
+  if (!began_at.valid() || level >= offer_level)
+    left_out = hosts_left_out;
+}
+
+bool balance_view::is_new(const singleton& record) const {
+  return round.began_at.valid() && record.grant.value > round.began_at.value
+         && !canary("BALANCER_MOVES_TWICE");
+}
+
+std::uint64_t balance_view::crashes_of(const session& host) const {
+  if (hosts.level() < offer_level)
+    return crashes_in_a_row(hosts, host);
+  const auto known = crashes.all().find(host.name);
+  return known != crashes.all().end() ? known->second.in_a_row : 0;
 }
 
 bool balance_view::may_move(const singleton& record) const {
   if (!records.can_be_told(record) || record.pinned_to == record.host())
-    return false;
-  // A move gives a new token. So a round moves no key twice, even if it is passivated in between.
-  if (round.began_at.valid() && record.grant.value > round.began_at.value
-      && !canary("BALANCER_MOVES_TWICE"))
     return false;
   // A move would cut its back-off short, or take a singleton that crashes to a healthy host.
   if (record.reported.waits || record.failures.crash_reported

@@ -5,13 +5,29 @@
 
 namespace paxtor::registry {
 
+namespace {
+
+/// Costs O(moves to this host).
+std::uint64_t load_of_type(const session& node, const std::string& type) {
+  const auto hosted = node.rebalanced_by_type.find(type);
+  return (hosted != node.rebalanced_by_type.end() ? hosted->second : 0)
+         + static_cast<std::uint64_t>(std::ranges::count_if(
+           node.incoming, [&](name_it entry) { return entry->second.spec.type == type; }));
+}
+
+} // namespace
+
 host_shares::host_shares(const sessions& among, share_options options)
     : options_(std::move(options)), weights_(among) {
   for (const auto& [id, node] : among.all()) {
     if (node.types.empty() || node.drained || options_.left_out.contains(id))
       continue;
-    const auto load = options_.only_rebalanced_types ? node.rebalanced_load + node.incoming.size()
-                                                     : node.load() - node.of_hosted.moving;
+    const auto& type = options_.only_type;
+    if (!type.empty() && !(node.hosts_type(type) && allows_rebalance(node, type)))
+      continue;
+    const auto load = !type.empty()                    ? load_of_type(node, type)
+                      : options_.only_rebalanced_types ? node.rebalanced_load + node.incoming.size()
+                                                       : node.load() - node.of_hosted.moving;
     hosts_.push_back({&node, votes(node), weights_.of(node), load, node.load()});
   }
 }
@@ -69,10 +85,10 @@ bool host_shares::suits(const host& target, const host& from, const host_needs& 
 
 const session* host_shares::target_for(const term& name, const session& from,
                                        const host_needs& needs) const {
-  const auto source = std::ranges::find(hosts_, &from, &host::node);
-  if (source == hosts_.end())
+  const auto* source = find(from);
+  if (source == nullptr)
     return nullptr;
-  host_list peers{&*source};
+  host_list peers{source};
   host_list beside_no_voter;
   for (const auto& one : hosts_) {
     if (one.node == &from || !suits(one, *source, needs))
@@ -80,7 +96,7 @@ const session* host_shares::target_for(const term& name, const session& from,
     if (source->votes && !one.votes)
       beside_no_voter.push_back(&one);
     else if (source->votes == one.votes && !is_nearly_full(one.occupied, one.node->capacity)
-             && (!options_.stuck.contains(one.node->id) || is_emptier(&one, &*source)))
+             && (!options_.stuck.contains(one.node->id) || is_emptier(&one, source)))
       peers.push_back(&one);
   }
   if (beside_no_voter.empty())
@@ -120,6 +136,25 @@ const session* host_shares::best_peer(const term& name, const host& from,
         && (best == nullptr || weights_.ranks_higher(name_hash, *peer->node, *best)))
       best = peer->node;
   return best;
+}
+
+auto host_shares::find(const session& node) const -> const host* {
+  const auto found = std::ranges::find(hosts_, &node, &host::node);
+  return found != hosts_.end() ? &*found : nullptr;
+}
+
+bool host_shares::can_spare(const session& from, const session& target) const {
+  const auto* giver = find(from);
+  const auto* taker = find(target);
+  return giver != nullptr && taker != nullptr && giver->load > 0
+         && (2 * giver->load - 1) * taker->weight >= (2 * taker->load + 1) * giver->weight;
+}
+
+bool host_shares::suits(const session& target, const session& from, const host_needs& needs) const {
+  const auto* giver = find(from);
+  const auto* taker = find(target);
+  return giver != nullptr && taker != nullptr && giver->votes == taker->votes
+         && !is_nearly_full(taker->occupied, target.capacity) && suits(*taker, *giver, needs);
 }
 
 void host_shares::count_move(const session& from, const session& target) {

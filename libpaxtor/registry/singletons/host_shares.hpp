@@ -31,6 +31,8 @@ struct share_options {
   std::set<session_id> left_out{};
   /// These have nothing that may move, so their surplus does not raise the shares of the others.
   std::set<session_id> stuck{};
+  /// If not empty, only this rebalanced type counts, and only its hosts.
+  std::string only_type{};
 };
 
 /// The loads of the hosts, as they will be when all moves are over. It lives for one step of a
@@ -47,6 +49,11 @@ public:
   /// `from` with the same needs. Costs O(hosts).
   [[nodiscard]] const session* target_for(const term& name, const session& from,
                                           const host_needs& needs) const;
+  /// Whether a move of one singleton would leave these two at least as even as they are.
+  [[nodiscard]] bool can_spare(const session& from, const session& target) const;
+  /// Whether `target` is a peer of `from` for this singleton, and has room.
+  [[nodiscard]] bool suits(const session& target, const session& from,
+                           const host_needs& needs) const;
   void count_move(const session& from, const session& target);
   [[nodiscard]] std::size_t size() const { return hosts_.size(); }
 
@@ -61,6 +68,8 @@ private:
   };
   using host_list = std::vector<const host*>;
 
+  /// Null if it takes no part.
+  [[nodiscard]] const host* find(const session& node) const;
   [[nodiscard]] static bool is_emptier(const host* x, const host* y);
   [[nodiscard]] static bool is_fuller_by(imbalance least, const host& from, const host& target);
   [[nodiscard]] bool is_beyond_chance(const host& from, const host& target) const;

@@ -47,6 +47,11 @@ const session* emptier_host(const sessions& among, const session& from, const ho
   return load * peers > peers_load && load >= settled_load(*best) + 2 ? best : nullptr;
 }
 
+bool is_moved_by_leader(const singleton& record) {
+  const auto* move = record.move();
+  return record.is_offered() || (move != nullptr && move->cause == move_cause::automatic_rebalance);
+}
+
 void save_failure(image_writer& out, const failed_move& failure) {
   out.text(failure.name);
   out.text(failure.node);
@@ -69,7 +74,7 @@ refusal refuse_order(const term& name, const std::string& why) {
 
 std::string describe_move_cause(const singleton& record) {
   const auto* move = record.move();
-  if (move != nullptr && move->cause == move_cause::automatic_rebalance)
+  if (is_moved_by_leader(record))
     return " (automatic rebalance)";
   return move != nullptr && move->cause == move_cause::rebalance ? " (paxtor rebalance)" : "";
 }
@@ -137,9 +142,9 @@ std::uint64_t mover::to_sweep() const {
 
 void mover::move_if_drained(index at, name_it entry, effect_list& out) {
   // One that is being started is looked at when it has started: its host knows it only then.
-  const auto* running = entry->second.as<lifecycle::running>();
-  if (running == nullptr || !sessions_.drained().contains(running->host)
-      || halted_.contains(running->host))
+  const auto host = entry->second.host();
+  if (!sessions_.drained().contains(host) || halted_.contains(host)
+      || !names_.can_be_moved(entry->second))
     return;
   // Without another host it runs on where it is, rather than nowhere.
   if (const auto* next = choose_host(sessions_, entry->first, names_.needs_of(entry)))
@@ -190,7 +195,8 @@ refusal mover::move_to(index at, name_it entry, const std::string& node, effect_
     return {status::no_node,
             "no node named " + brief(node) + " is in the cluster; paxtor members lists them"};
   const auto pin = has_rounds() ? target->id : session_id{};
-  if (target->id == (record.asked_at().valid() ? record.next_host() : record.host())) {
+  if (target->id == (record.asked_at().valid() ? record.next_host() : record.host())
+      && !record.is_offered()) {
     names_.pin(entry, pin);
     return {};
   }
@@ -201,7 +207,7 @@ refusal mover::move_to(index at, name_it entry, const std::string& node, effect_
       return refuse_order(name, "cannot move to that node, which lacks its type, its schema, a "
                                 "required label or free capacity; see paxtor members");
   }
-  if (!names_.can_be_told(record))
+  if (!names_.can_be_moved(record) || target->id == record.host())
     return refuse_order(name, "is not running now; try again when paxtor why says it is");
   names_.pin(entry, pin);
   names_.move(at, entry, move_cause::operator_order, *target, out);
@@ -269,11 +275,12 @@ std::optional<name_it> mover::next_to_rebalance(const std::string& last) const {
 // -- the leader's moves ---------------------------------------------------------------------------
 
 void mover::take_step(index at, const balance_step& step, const locks& held, effect_list& out) {
-  if (step.planned_at < round_.changed_at || round_.halted_by)
+  const balance_view view{sessions_, names_, held, round_, crashes_, at};
+  if (step.planned_at < round_.changed_at || view.is_halted())
     return;
   round_.changed_at = at;
-  round_.on_step(step.left_out);
-  const balance_view view{sessions_, names_, held, round_, at};
+  round_.on_step(step.left_out, sessions_.level());
+  const auto cause = has_offers() ? move_cause::offer : move_cause::automatic_rebalance;
   for (const auto& move : step.moves) {
     const auto entry = names_.find(move.name);
     const auto* target = sessions_.find_open(move.target);
@@ -281,8 +288,8 @@ void mover::take_step(index at, const balance_step& step, const locks& held, eff
       continue;
     const auto& record = (*entry)->second;
     if (record.grant == move.grant && record.host() != target->id && view.may_move(record)
-        && can_host(*target, names_.needs_of(*entry)))
-      move_in_round(at, *entry, move_cause::automatic_rebalance, *target, out);
+        && (has_offers() || !view.is_new(record)) && can_host(*target, names_.needs_of(*entry)))
+      move_in_round(at, *entry, cause, *target, out);
   }
 }
 
@@ -305,12 +312,40 @@ void mover::on_host_changed(index at, const session& node) {
     round_.halted_by.reset();
 }
 
+void mover::on_host_ended(index at, const session& node, end_reason reason,
+                          const std::string& detail) {
+  on_host_changed(at, node);
+  if (has_offers())
+    crashes_.on_end(at, node, reason, detail);
+}
+
+void mover::on_declined(index at, name_it entry, const move_declined& report, effect_list& out) {
+  const auto& [name, record] = *entry;
+  // R1: the report may be late, and about an earlier offer.
+  if (record.is_offered() && (record.asked_at() == report.offer || canary("OLD_DECLINE_COUNTS"))) {
+    round_.last_decline = {brief(name.text()), sessions_.find(record.host())->name, report.reason};
+    names_.stay(entry);
+    move_if_drained(at, entry, out);
+  }
+  if (names_.can_be_told(record))
+    names_.tell_located(entry, out);
+}
+
 void mover::on_exited(name_it entry, const std::string& reason) {
   const auto& [name, record] = *entry;
-  const auto* move = record.move();
-  if (move != nullptr && move->cause == move_cause::automatic_rebalance
-      && reason.starts_with(singleton_exited::loss_prefix))
-    round_.halted_by = {brief(name.text()), sessions_.find(record.host())->name, reason};
+  if (is_moved_by_leader(record) && reason.starts_with(singleton_exited::loss_prefix))
+    set_back({brief(name.text()), sessions_.find(record.host())->name, reason});
+}
+
+void mover::set_back(failed_move failure) {
+  if (!has_offers()) {
+    round_.halted_by = std::move(failure);
+    return;
+  }
+  ++round_.setbacks;
+  round_.last_setback = std::move(failure);
+  // The key may have returned with a new token. Otherwise it could never move again.
+  round_.began_at = {};
 }
 
 // -- failed moves ---------------------------------------------------------------------------------
@@ -324,7 +359,7 @@ void mover::fail_move(name_it entry, const std::string& error) {
                        error};
   if (has_rounds() && !origin->drained && !entry->second.pinned_to.valid()
       && !canary("FAILED_ROUND_GOES_ON"))
-    round_.halted_by = last_failed_move_;
+    set_back(last_failed_move_);
   if (!origin->drained || canary("FAILED_DRAIN_GOES_ON"))
     return;
   auto& halted = halted_[origin->id];
@@ -351,6 +386,12 @@ void mover::save_totals(image_writer& out) const {
   out.number(round_.halted_by ? 1 : 0);
   if (round_.halted_by)
     save_failure(out, *round_.halted_by);
+  if (!out.has(level_6_image))
+    return;
+  out.number(round_.setbacks);
+  save_failure(out, round_.last_setback);
+  save_failure(out, round_.last_decline);
+  crashes_.save(out);
 }
 
 void mover::load_totals(image_reader& in) {
@@ -363,6 +404,12 @@ void mover::load_totals(image_reader& in) {
   round_.left_out = in.number();
   if (in.number_upto(1) == 1)
     round_.halted_by = load_failure(in);
+  if (!in.has(level_6_image))
+    return;
+  round_.setbacks = in.number();
+  round_.last_setback = load_failure(in);
+  round_.last_decline = load_failure(in);
+  crashes_.load(in);
 }
 
 // The list also has a row, without failures, for each other session that a singleton moves from.

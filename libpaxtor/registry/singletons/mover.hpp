@@ -60,12 +60,17 @@ public:
   void take_step(index at, const balance_step& step, const locks& held, effect_list& out);
   /// R22: `node` has joined, ends, or is drained or not any more. Call it while that is open.
   void on_host_changed(index at, const session& node);
-  /// R22: the instance has ended. An automatic move that has lost work halts the round.
+  /// The same for its end.
+  void on_host_ended(index at, const session& node, end_reason reason, const std::string& detail);
+  /// R22: the host keeps an instance whose move was offered.
+  void on_declined(index at, name_it entry, const move_declined& report, effect_list& out);
+  /// R22: the instance has ended. An automatic move that has lost work has failed.
   void on_exited(name_it entry, const std::string& reason);
   [[nodiscard]] const balance_round& round() const { return round_; }
+  [[nodiscard]] const host_crashes& crashes() const { return crashes_; }
 
   /// If the singleton is `starting` after a move, records that the move has failed on its present
-  /// host. A drain or a round that began the move halts.
+  /// host. A drain that began the move halts.
   void fail_move(name_it entry, const std::string& error);
   void end_session(session_id ended) { halted_.erase(ended); }
 
@@ -87,10 +92,12 @@ private:
   };
 
   [[nodiscard]] bool has_rounds() const { return sessions_.level() >= balance_level; }
+  [[nodiscard]] bool has_offers() const { return sessions_.level() >= offer_level; }
   /// The name that a pass looks at behind `last`, which is as `rebalance::after`.
   [[nodiscard]] std::optional<name_it> next_to_rebalance(const std::string& last) const;
   void move_in_round(index at, name_it entry, move_cause cause, const session& target,
                      effect_list& out);
+  void set_back(failed_move failure);
 
   sessions& sessions_;
   names& names_;
@@ -100,6 +107,7 @@ private:
   failed_move last_failed_move_;
   /// It stays empty below level 5.
   balance_round round_;
+  host_crashes crashes_;
 };
 
 } // namespace paxtor::registry

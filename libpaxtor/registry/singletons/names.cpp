@@ -33,7 +33,8 @@ std::uint64_t rebalanced_load_of(const singleton& record, const session& host) {
 hand_over hand_over_of(const term& name, const singleton& record) {
   if (const auto* move = record.move())
     return {name, record.grant,
-            move->cause == move_cause::drain ? stop_reason::drain : stop_reason::move};
+            move->cause == move_cause::drain ? stop_reason::drain : stop_reason::move,
+            record.is_offered() ? record.asked_at() : index{}};
   return {name, record.grant, record.is_stopped() ? stop_reason::stop : stop_reason::restart};
 }
 
@@ -52,6 +53,10 @@ const session* names::host_of(const singleton& record) const {
 
 bool names::can_be_told(const singleton& record) const {
   return record.as<lifecycle::running>() != nullptr && host_of(record) != nullptr;
+}
+
+bool names::can_be_moved(const singleton& record) const {
+  return can_be_told(record) || (record.is_offered() && host_of(record) != nullptr);
 }
 
 std::vector<location> names::leaves(const term& name, const singleton& record) const {
@@ -191,10 +196,15 @@ void names::run(index at, name_it entry, local_actor_id actor, effect_list& out)
 
 void names::move(index at, name_it entry, move_cause cause, const session& next, effect_list& out) {
   const auto& record = entry->second;
-  PAXTOR_CHECK("I55", can_be_told(record) && next.id != record.host() && !next.drained);
+  PAXTOR_CHECK("I55", can_be_moved(record) && next.id != record.host() && !next.drained);
   set_state(entry,
             lifecycle::ending{record.host(), record.actor(), at, move_order{cause, next.id}});
   out.add(record.host(), hand_over_of(entry->first, record));
+}
+
+void names::stay(name_it entry) {
+  PAXTOR_CHECK("I55", entry->second.is_offered());
+  set_state(entry, lifecycle::running{entry->second.host(), entry->second.actor()});
 }
 
 void names::stop(index at, name_it entry, stop_order order, effect_list& out) {
@@ -202,7 +212,7 @@ void names::stop(index at, name_it entry, stop_order order, effect_list& out) {
   PAXTOR_CHECK("I55", record.host().valid());
   if (auto* starting = std::get_if<lifecycle::starting>(&record.state)) {
     starting->deferred = order;
-  } else if (const auto asked_at = record.asked_at(); asked_at.valid()) {
+  } else if (const auto asked_at = record.asked_at(); asked_at.valid() && !can_be_moved(record)) {
     // Its host ends it already. Only what follows changes.
     set_state(entry, lifecycle::ending{record.host(), record.actor(), asked_at, order});
   } else if (host_of(record) == nullptr) {
@@ -280,7 +290,10 @@ void names::link(name_it entry) {
       host->with_failures.insert(entry);
     host->of_hosted.started += record.actor().valid() ? 1 : 0;
     host->of_hosted.moving += record.asked_at().valid() ? 1 : 0;
-    host->rebalanced_load += rebalanced_load_of(record, *host);
+    if (rebalanced_load_of(record, *host) != 0) {
+      ++host->rebalanced_load;
+      ++host->rebalanced_by_type[record.spec.type];
+    }
     if (!host->open)
       to_reap_.insert(host->id);
   }
@@ -297,7 +310,10 @@ void names::unlink(name_it entry) {
   if (auto* host = sessions_.find(record.host())) {
     host->of_hosted.started -= record.actor().valid() ? 1 : 0;
     host->of_hosted.moving -= record.asked_at().valid() ? 1 : 0;
-    host->rebalanced_load -= rebalanced_load_of(record, *host);
+    if (rebalanced_load_of(record, *host) != 0) {
+      --host->rebalanced_load;
+      --host->rebalanced_by_type[record.spec.type];
+    }
   }
   if (auto* next = sessions_.find(record.next_host()))
     next->incoming.erase(entry);
@@ -359,6 +375,7 @@ const char* names::audit() const {
     moves -= who.incoming.size() + who.outgoing.size();
     session::tally counted;
     std::uint64_t rebalanced_load = 0;
+    auto uncounted = who.rebalanced_by_type;
     auto strays = who.with_failures.size();
     for (auto entry : who.hosted) {
       if (who.with_failures.contains(entry))
@@ -368,7 +385,10 @@ const char* names::audit() const {
       counted.started += entry->second.actor().valid() ? 1 : 0;
       counted.moving += entry->second.asked_at().valid() ? 1 : 0;
       rebalanced_load += rebalanced_load_of(entry->second, who);
+      uncounted[entry->second.spec.type] -= rebalanced_load_of(entry->second, who);
     }
+    if (who.open && std::ranges::any_of(uncounted, [](const auto& x) { return x.second != 0; }))
+      return "I55";
     if (strays != 0)
       return "I13";
     if (counted != who.of_hosted || (who.open && rebalanced_load != who.rebalanced_load))

@@ -108,6 +108,8 @@ public:
   [[nodiscard]] const session* host_of(const singleton& record) const;
   /// It is `running` on an open session: only then anybody is told where it is.
   [[nodiscard]] bool can_be_told(const singleton& record) const;
+  /// The same, or its move is only offered.
+  [[nodiscard]] bool can_be_moved(const singleton& record) const;
   /// REQUIRES: `host_of` is not null.
   [[nodiscard]] location where(const term& name, const singleton& record) const;
   /// R20: where it still runs, if anywhere. REQUIRES: not `can_be_told`.
@@ -148,8 +150,10 @@ public:
   void start(index at, name_it entry, lifecycle::starting state, effect_list& out);
   /// `starting` -> `running`, or `ending` if an order was deferred.
   void run(index at, name_it entry, local_actor_id actor, effect_list& out);
-  /// `running` on an open session -> `ending`.
+  /// -> `ending`. REQUIRES: `can_be_moved`.
   void move(index at, name_it entry, move_cause cause, const session& next, effect_list& out);
+  /// `ending` for an offer -> `running`.
+  void stay(name_it entry);
   /// `running` or `ending` -> `ending`. Defers the order while `starting`, or on an ended host.
   void stop(index at, name_it entry, stop_order order, effect_list& out);
   /// Any state -> `unhosted`. REQUIRES: it has no watchers.

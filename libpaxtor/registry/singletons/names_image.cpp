@@ -259,7 +259,8 @@ bool names::load_supervision(image_reader& in) {
       record.failures.deaths_expire_ms = in.number_upto(max_clock_ms);
     }
     if (in.has(level_5_image)) {
-      stored.cause = load_enum(in, move_cause::automatic_rebalance);
+      stored.cause =
+        load_enum(in, in.has(level_6_image) ? move_cause::offer : move_cause::automatic_rebalance);
       record.pinned_to = in.id<session_id>();
     }
     if (stored.unhosted_why == 0)

@@ -118,7 +118,7 @@ void singleton_table::note_culprit(const session& host, std::uint64_t culprit_ha
 
 void singleton_table::judge_end(index at, const session& host, end_reason reason,
                                 const std::string& detail) {
-  mover_.on_host_changed(at, host);
+  mover_.on_host_ended(at, host, reason, detail);
   const trigger::host_ended event{classify_end(level_, reason, detail), names_.timers().ttl_ms()};
   std::vector<name_it> suspects;
   // Every caller waits for this entry, so it must not look at thousands in vain.

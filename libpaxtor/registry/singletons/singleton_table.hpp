@@ -35,6 +35,7 @@ public:
   }
   /// R22
   [[nodiscard]] const balance_round& round() const { return mover_.round(); }
+  [[nodiscard]] const host_crashes& crashes() const { return mover_.crashes(); }
   void take_step(index at, const balance_step& step, const locks& held, effect_list& out) {
     mover_.take_step(at, step, held, out);
   }
@@ -47,6 +48,7 @@ public:
   void apply(const start_failed& cmd, const command_context& context);
   void apply(const singleton_exited& cmd, const command_context& context);
   void apply(const backing_off& cmd, const command_context& context);
+  void apply(const move_declined& cmd, const command_context& context);
   void apply(const singleton_crashed& cmd, const command_context& context);
   void apply(const drain& cmd, const command_context& context);
   void apply(const control& cmd, const command_context& context);
@@ -60,6 +62,7 @@ public:
   [[nodiscard]] std::uint64_t effort(const started&, std::uint64_t) const;
   [[nodiscard]] std::uint64_t effort(const start_failed&, std::uint64_t) const;
   [[nodiscard]] std::uint64_t effort(const singleton_exited&, std::uint64_t) const;
+  [[nodiscard]] std::uint64_t effort(const move_declined&, std::uint64_t) const;
   [[nodiscard]] std::uint64_t effort(const drain& cmd, std::uint64_t batch_limit) const;
   [[nodiscard]] std::uint64_t effort(const rebalance&, std::uint64_t batch_limit) const;
   [[nodiscard]] static std::uint64_t effort(const balance_step& step, std::uint64_t) {

@@ -290,6 +290,17 @@ void singleton_table::apply(const backing_off& cmd, const command_context& conte
     context.reply.code = status::not_owner;
 }
 
+void singleton_table::apply(const move_declined& cmd, const command_context& context) {
+  if (const auto entry = hosted_by(context.from, cmd.name, cmd.grant))
+    mover_.on_declined(context.at, *entry, cmd, context.effects);
+  else
+    context.reply.code = status::not_owner;
+}
+
+std::uint64_t singleton_table::effort(const move_declined&, std::uint64_t) const {
+  return effort_of_placing();
+}
+
 void singleton_table::apply(const singleton_crashed& cmd, const command_context& context) {
   const auto entry = hosted_by(context.from, cmd.name, cmd.grant);
   if (entry && !canary("HOST_NAMES_NOBODY"))
@@ -368,7 +379,7 @@ refusal singleton_table::obey(index at, const control& order, effect_list& out) 
     return mover_.move_to(at, *entry, order.node, out);
   if (!record.host().valid())
     handle(at, *entry, trigger::pause_over{}, out);
-  else if (!record.asked_at().valid()) // One that moves starts anew anyway.
+  else if (!record.asked_at().valid() || record.is_offered()) // Any other move starts it anew.
     names_.stop(at, *entry, stop_order::restart, out);
   return {};
 }

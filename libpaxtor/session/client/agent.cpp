@@ -111,6 +111,12 @@ void agent::backing_off(time_point now, registry::backing_off report, duration p
     hosted_.backing_off(std::move(report));
 }
 
+void agent::declined(time_point now, registry::move_declined report) {
+  begin(now);
+  report.reason.resize(std::min(report.reason.size(), registry::max_text_bytes));
+  hosted_.declined(std::move(report));
+}
+
 void agent::singleton_exited(time_point now, const term& name, token grant, bool failed,
                              std::string reason) {
   begin(now);

@@ -86,6 +86,7 @@ public:
   /// The host restarts a singleton after `pause`, or has. The log hears only of long pauses, so
   /// that a singleton that fails in a tight loop does not fill it.
   void backing_off(time_point now, registry::backing_off report, duration pause);
+  void declined(time_point now, registry::move_declined report);
   request_id ask(time_point now, registry::query what, std::optional<time_point> deadline,
                  local_actor_id asker = {});
   /// F4: brings a proof that owners of another node have ended. Needs no session. `replied` with a

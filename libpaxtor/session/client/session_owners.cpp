@@ -109,8 +109,11 @@ void hosted_singletons::start(const registry::start_singleton& what) {
 void hosted_singletons::hand_over(const registry::hand_over& what) {
   // It may have ended already.
   const auto i = all_.find({what.name, what.grant});
-  if (i == all_.end() || i->second.now != phase::running || std::exchange(i->second.moves, true))
+  if (i == all_.end() || i->second.now != phase::running || i->second.moves
+      || (what.offer.valid() && what.offer <= i->second.offer))
     return;
+  i->second.moves = !what.offer.valid();
+  i->second.offer = what.offer;
   io_.tell(what);
 }
 
@@ -151,6 +154,12 @@ void hosted_singletons::backing_off(registry::backing_off report) {
   const auto i = all_.find({report.name, report.grant});
   if (i != all_.end() && i->second.now == phase::running && session_.at == session_phase::open
       && session_.level >= registry::backing_off::level())
+    io_.commands.push(std::move(report));
+}
+
+void hosted_singletons::declined(registry::move_declined report) {
+  const auto i = all_.find({report.name, report.grant});
+  if (i != all_.end() && i->second.now == phase::running && session_.at == session_phase::open)
     io_.commands.push(std::move(report));
 }
 

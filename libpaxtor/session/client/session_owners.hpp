@@ -92,6 +92,7 @@ public:
   // From the host.
   void started(const term& name, token grant, local_actor_id actor, bool can_wait);
   void backing_off(registry::backing_off report);
+  void declined(registry::move_declined report);
   /// `report` says how. Returns true if it was the session's end that ended it.
   [[nodiscard]] bool ended(const term& name, token grant, registry::command report);
 
@@ -109,6 +110,8 @@ private:
     local_actor_id actor{};
     /// It was told to be handed over.
     bool moves = false;
+    /// R22: the latest offer of a move.
+    index offer{};
   };
 
   agent_io& io_;

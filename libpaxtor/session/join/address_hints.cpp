@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "libpaxtor/base/canary.hpp"
+
 namespace paxtor::session {
 
 namespace {
@@ -56,7 +58,7 @@ bool address_hints::linked(time_point now, const hello_frame& self, const hello_
   }
   const auto before = std::exchange(linked_[peer.node], seen);
   // A standby is told of once it votes. That changes this node's hello anyway.
-  if (!is_other_voter(self, peer.node_name))
+  if (!is_other_voter(self, peer.node_name) && !canary("STANDBY_HINTS_COUNT"))
     return false;
   if (before != seen) {
     kept_.erase(peer.node_name);

@@ -83,7 +83,7 @@ void host::on_spawned(time_point now, const term& name, token grant, local_actor
   hosted.times = times;
   hosted.instance = instance;
   hosted.spawned_at = hosted.active_at = now;
-  hosted.used = hosted.retires = false;
+  hosted.used = hosted.retires = hosted.has_ignored_exit = false;
   by_instance_.emplace(instance, hosted.number);
   if (hosted.first_instance.valid()) {
     output_.emplace_back(host_output::restarted{name, grant, hosted.failures, hosted.last_failure,
@@ -99,7 +99,7 @@ void host::on_spawned(time_point now, const term& name, token grant, local_actor
   else if (hosted.step != hand_over_step::none)
     continue_hand_over(now, hosted);
   else if (leave_ && !leave_->hand_over_all_at)
-    begin_hand_over(now, hosted, stop_reason::drain, true);
+    begin_hand_over(now, hosted, stop_reason::drain, {.awaits_order = true});
   else if (hosted.state == phase::running)
     answer_waiting(now, hosted);
   make_room_if_full(now);
@@ -225,6 +225,11 @@ void host::on_handle_request(time_point now, peer_id peer, std::uint64_t questio
       output_.emplace_back(host_output::give_handle{peer, question, hosted->instance});
     else
       output_.emplace_back(host_output::deny_handle{peer, question});
+    // Its answer shows when the denial has reached it: see `on_late_answer`.
+    if (hosted != nullptr && hosted->is_offered()) {
+      late_.on_asked(now, peer, name, grant);
+      output_.emplace_back(host_output::ask_to_let_go{peer, name, grant});
+    }
     return;
   }
   add_waiting(*hosted, {peer, question});
@@ -263,10 +268,10 @@ void host::deny_waiting(singleton& hosted) {
 
 void host::on_retire(time_point now, local_actor_id instance) {
   auto* hosted = find(instance);
-  if (hosted == nullptr || hosted->step != hand_over_step::none || hosted->stopped)
+  if (hosted == nullptr || hosted->stopped)
     return;
-  hosted->retires = true;
-  if (hosted->state != phase::initializing)
+  hosted->retires = true; // A hand-over that is under way may be called off.
+  if (hosted->step == hand_over_step::none && hosted->state != phase::initializing)
     plan_passivation(now, *hosted);
 }
 
@@ -279,7 +284,7 @@ void host::on_idle_checked(time_point now, local_actor_id instance, bool active,
   if (active || (is_due_within(alarm, idle) && !canary("PASSIVATES_BEFORE_ALARM")))
     hosted->active_at = now;
   if (!hosted->retires && hosted->may_passivate && now - hosted->active_at >= idle)
-    begin_hand_over(now, *hosted, stop_reason::idle);
+    begin_hand_over(now, *hosted, stop_reason::idle, {});
   else
     plan_passivation(now, *hosted);
 }
@@ -340,7 +345,7 @@ void host::plan_passivation(time_point now, singleton& hosted) {
     hosted.used ? hosted.spawned_at : hosted.spawned_at + shortened(limits_.peer_timeout);
   const auto idle = idle_timeout_of(hosted);
   if (hosted.retires && earliest <= now)
-    begin_hand_over(now, hosted, stop_reason::retire);
+    begin_hand_over(now, hosted, stop_reason::retire, {});
   else if (hosted.retires)
     set_timer(hosted, earliest);
   else if (idle > duration::zero())
@@ -397,6 +402,10 @@ void host::on_timer(time_point now, singleton& hosted) {
       output_.emplace_back(host_output::check_requests{hosted.instance, hosted.hand_over->round});
       return;
     case hand_over_step::exiting:
+      if (hosted.is_offered() && !canary("OFFER_KILLS")) {
+        hosted.has_ignored_exit = true;
+        return call_off(now, hosted, ignores_exit_text);
+      }
       hosted.hand_over->is_overdue = true;
       output_.emplace_back(
         host_output::kill{hosted.order.name, hosted.instance, hosted.reason, true});
@@ -461,7 +470,7 @@ auto host::step_of(const term& name, token grant) const -> hand_over_step {
 bool host::empty() const {
   return all_.empty() && by_name_.empty() && by_first_instance_.empty() && by_instance_.empty()
          && timers_.empty() && peers_.empty() && early_.empty() && peers_asked_ == 0
-         && leaving_ == 0 && passage_requests_.empty();
+         && leaving_ == 0 && passage_requests_.empty() && late_.empty();
 }
 
 } // namespace paxtor::session

@@ -12,6 +12,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -23,6 +24,7 @@
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/registry/effects.hpp"
 #include "libpaxtor/session/singleton/host_output.hpp"
+#include "libpaxtor/session/singleton/late_peers.hpp"
 
 namespace paxtor::session {
 
@@ -101,6 +103,10 @@ enum class work_left : std::uint8_t {
 /// Callers wait meanwhile. Therefore an idle instance runs on until each of its peers has answered
 /// a recent probe. If a slow link had messages for it, those have arrived, and it is not idle.
 ///
+/// **An offer** (R22) is a hand-over that must cost nothing. It waits for a backlog, however long.
+/// Where another hand-over would give up on a peer, on work or on the instance, this one is *called
+/// off*: the instance serves on, and the log tells the peers so.
+///
 /// **Room.** A host that is full shortens all idle timeouts until a tenth of its capacity is free.
 /// Otherwise alarms and callers would wait for instances that have nothing to do.
 ///
@@ -121,8 +127,9 @@ public:
   /// The cluster's feature level, as the agent has heard it. It is 0 until this is called.
   void on_level(std::uint64_t level) { level_ = level; }
   void on_state_loaded(time_point now, const term& name, token grant, registry::cell state);
-  /// Also ends a singleton that waits for its restart.
-  void on_hand_over(time_point now, const registry::hand_over& order);
+  /// Also ends a singleton that waits for its restart. `cost`: what the instance would lose in a
+  /// move, for people. Unless that is empty, an offer is declined.
+  void on_hand_over(time_point now, const registry::hand_over& order, const std::string& cost = {});
   /// F1: kills the singleton that `started` has named so, and does not restart it. `cause` is for
   /// the instance, `reason` for people.
   void on_stop(time_point now, local_actor_id first_instance, stop_reason cause,
@@ -160,9 +167,11 @@ public:
                        const alarm_reading& alarm = {});
   void on_requests_checked(time_point now, local_actor_id instance, work_left work,
                            std::uint32_t round = 0);
-  /// The instance has been in one `.await` since then. It would not see an exit message, so a
-  /// passivation kills it once that has lasted for the move timeout.
-  void on_stalled(time_point now, local_actor_id instance, time_point since);
+  /// The instance has made no progress since then, so it would not see an exit message. Once that
+  /// has lasted for the move timeout, an offer is called off, and a passivation kills it if it may.
+  void on_stalled(time_point now, local_actor_id instance, time_point since, bool may_kill = true);
+  /// A move has got a cost, as in `on_hand_over`. It calls off an offer, and nothing else.
+  void on_cost(time_point now, local_actor_id instance, const std::string& cost);
 
   // -- from peers ---------------------------------------------------------------------------------
   /// Answered once, by `give_handle` or `deny_handle`, unless the peer is gone before. R18: the
@@ -190,6 +199,7 @@ public:
                                                               token grant) const;
   enum class hand_over_step : std::uint8_t { none, letting_go, answering, exiting };
   [[nodiscard]] hand_over_step step_of(const term& name, token grant) const;
+  [[nodiscard]] bool is_offered(local_actor_id instance) const;
   /// R20: a handle holds back a singleton's request to this instance.
   [[nodiscard]] bool is_called_back(local_actor_id instance) const;
   /// Singletons that have started and not ended.
@@ -200,9 +210,14 @@ public:
 private:
   enum class phase : std::uint8_t { spawning, initializing, running, terminating, backing_off };
 
+  static constexpr std::string_view silent_caller_text = "the node of a caller does not answer";
+  static constexpr std::string_view ignores_exit_text = "it did not quit at its exit message";
+
   /// What a singleton needs only for its hand-over. A host may have a million that stay.
   struct hand_over_state {
-    time_point began_at;
+    time_point began_at{};
+    /// If valid(), the entry that has offered this move.
+    index offer{};
     /// The move timeout counts from then: its peers have let go, or a passage for all has closed.
     std::optional<time_point> released_at{};
     duration round_trip{};
@@ -262,6 +277,9 @@ private:
     bool may_passivate = false;
     bool retires = false;
     bool is_in_spare_room = false;
+    bool has_ignored_exit = false;
+    /// The `round` with which its next hand-over begins.
+    std::uint32_t first_round = 0;
 
     std::uint64_t failures = 0;
     std::string last_failure;
@@ -284,6 +302,9 @@ private:
     /// Its instance runs, and nobody has asked for its end.
     [[nodiscard]] bool is_serving() const {
       return state == phase::running && step == hand_over_step::none && !stopped && !retires;
+    }
+    [[nodiscard]] bool is_offered() const {
+      return hand_over && hand_over->offer.valid() && !stopped;
     }
   };
 
@@ -336,7 +357,7 @@ private:
 
   /// These four may destroy `hosted`.
   void begin_hand_over(time_point now, singleton& hosted, stop_reason reason,
-                       bool awaits_order = false);
+                       hand_over_state state);
   void close_handles(time_point now, singleton& hosted);
   void continue_hand_over(time_point now, singleton& hosted);
   void time_out_holders(time_point now, singleton& hosted);
@@ -348,6 +369,15 @@ private:
   void release(time_point now, singleton& hosted, peer_id peer);
   void ask_to_let_go(time_point now, peer_id peer);
 
+  // -- host_offers.cpp ----------------------------------------------------------------------------
+  /// How long an offer lets callers wait for anything but the instance's own backlog.
+  [[nodiscard]] duration offer_patience() const { return limits_.peer_timeout / 2; }
+  void on_offer(time_point now, singleton& hosted, index offer, const std::string& cost);
+  void call_off(time_point now, singleton& hosted, std::string_view why);
+  /// Makes an ordinary hand-over of an offer.
+  static void insist(time_point now, singleton& hosted);
+  void on_late_answer(const term& name, token grant);
+
   host_limits limits_;
   std::set<std::string> durable_types_;
   std::uint64_t level_ = 0;
@@ -358,6 +388,7 @@ private:
   std::map<local_actor_id, std::uint64_t> by_instance_;
   std::set<std::pair<time_point, std::uint64_t>> timers_;
   std::map<peer_id, peer_state> peers_;
+  late_peers late_;
   /// By the singleton's number. A request may come before the order to hand over.
   std::map<std::uint64_t, std::set<peer_id>> passage_requests_;
   std::optional<leave_times> leave_;

@@ -17,17 +17,20 @@ bool is_passivation(stop_reason reason) {
 
 } // namespace
 
-void host::on_hand_over(time_point now, const registry::hand_over& order) {
+void host::on_hand_over(time_point now, const registry::hand_over& order, const std::string& cost) {
   auto* hosted = find(order.name, order.grant);
   if (hosted == nullptr || hosted->stopped)
     return;
+  if (order.offer.valid())
+    return on_offer(now, *hosted, order.offer, cost);
   if (hosted->hand_over) {
     hosted->hand_over->awaits_order = false;
     if (const auto end = hosted->hand_over->unreported)
       return finish(now, *hosted, end->failed, end->reason);
   }
-  if (hosted->step == hand_over_step::none || hosted->reason != order.reason)
-    begin_hand_over(now, *hosted, order.reason);
+  if (hosted->step == hand_over_step::none || hosted->reason != order.reason
+      || hosted->is_offered())
+    begin_hand_over(now, *hosted, order.reason, {});
 }
 
 void host::on_leaving(time_point now, duration grace) {
@@ -57,22 +60,27 @@ void host::hand_over_all(time_point now) {
   for (auto& [number, hosted] : all_) {
     if (hosted.stopped || !hosted.instance.valid())
       continue;
-    if (hosted.step == hand_over_step::none)
-      begin_hand_over(now, hosted, stop_reason::drain, true);
-    else if (hosted.step != hand_over_step::exiting)
+    const bool has_begun = hosted.step != hand_over_step::none;
+    if (!has_begun || hosted.is_offered())
+      begin_hand_over(now, hosted, stop_reason::drain, {.awaits_order = true});
+    if (has_begun && hosted.step != hand_over_step::exiting)
       set_timer(hosted, now); // It may be older than the leave.
   }
 }
 
 void host::begin_hand_over(time_point now, singleton& hosted, stop_reason reason,
-                           bool awaits_order) {
+                           hand_over_state state) {
   hosted.reason = reason;
   output_.emplace_back(host_output::handing_over{hosted.order.name, hosted.order.grant,
-                                                 hosted.instance, reason, hosted.holders.size()});
+                                                 hosted.instance, reason, hosted.holders.size(),
+                                                 state.offer.valid()});
+  if (hosted.is_offered())
+    insist(now, hosted);
   if (hosted.step != hand_over_step::none)
     return;
-  hosted.hand_over = std::make_unique<hand_over_state>(
-    hand_over_state{.began_at = now, .awaits_order = awaits_order});
+  state.began_at = now;
+  state.round = hosted.first_round;
+  hosted.hand_over = std::make_unique<hand_over_state>(std::move(state));
   ++leaving_;
   makes_room_ = makes_room_ && lacks_room();
   deny_waiting(hosted); // I58
@@ -91,8 +99,8 @@ void host::close_handles(time_point now, singleton& hosted) {
     peers_.at(peer).to_ask.push_back(hosted.number);
     ask_to_let_go(now, peer);
   }
-  set_timer(hosted,
-            std::min(now + limits_.peer_timeout, leave_ ? leave_->let_go_by : time_point::max()));
+  const auto patience = hosted.is_offered() ? offer_patience() : limits_.peer_timeout;
+  set_timer(hosted, std::min(now + patience, leave_ ? leave_->let_go_by : time_point::max()));
   continue_hand_over(now, hosted);
 }
 
@@ -105,6 +113,8 @@ void host::ask_to_let_go(time_point now, peer_id peer) {
     if (!state.holds.contains(state.to_ask.front()))
       continue; // It has ended meanwhile.
     auto& hosted = all_.at(state.to_ask.front());
+    if (hosted.step != hand_over_step::letting_go || hosted.holders.at(peer))
+      continue; // It is left from an offer that was called off.
     hosted.holders.at(peer) = now;
     if (state.unanswered++ == 0)
       ++peers_asked_;
@@ -125,6 +135,8 @@ void host::release(time_point now, singleton& hosted, peer_id peer) {
 }
 
 void host::on_let_go(time_point now, peer_id peer, const term& name, token grant) {
+  if (!canary("LATE_ANSWER_COUNTS") && late_.on_answer(now, peer, name, grant))
+    return on_late_answer(name, grant);
   const auto state = peers_.find(peer);
   if (state == peers_.end())
     return;
@@ -140,6 +152,7 @@ void host::on_let_go(time_point now, peer_id peer, const term& name, token grant
 }
 
 void host::on_peer_gone(time_point now, peer_id peer) {
+  late_.on_gone(peer);
   std::erase_if(early_, [peer](const auto& early) { return early.second.peer == peer; });
   for (auto next = passage_requests_.begin(); next != passage_requests_.end();) {
     next->second.erase(peer);
@@ -160,6 +173,8 @@ void host::on_peer_gone(time_point now, peer_id peer) {
 }
 
 void host::time_out_holders(time_point now, singleton& hosted) {
+  if (hosted.is_offered() && !canary("OFFER_GIVES_UP_PEER"))
+    return call_off(now, hosted, silent_caller_text);
   const auto latest = leave_ ? leave_->let_go_by : time_point::max();
   auto next = std::min(now + limits_.peer_timeout, latest);
   if (is_passivation(hosted.reason) && now < latest && !canary("PASSIVATION_GIVES_UP_PEER"))
@@ -217,15 +232,24 @@ void host::on_requests_checked(time_point now, local_actor_id instance, work_lef
   // A request may have passed behind an earlier check.
   if (round != state.round && !canary("OLD_CHECK_COUNTS"))
     work = work_left::backlog;
+  const bool is_offered = hosted->is_offered();
+  if (is_offered && !state.overflowed_node.empty() && work != work_left::none)
+    return call_off(now, *hosted, "node " + state.overflowed_node + std::string{dropped_in_handle});
+  if (is_offered && !state.is_past_backlog)
+    state.released_at = now;
   state.is_past_backlog = state.is_past_backlog || work != work_left::backlog;
   if (is_passivation(hosted->reason) && !state.is_past_backlog)
     state.released_at = now;
   // The rest of the time is for the instance to save its state.
   auto wait_until = *state.released_at + limits_.move_timeout / 2;
-  if (leave_ && !canary("MOVE_IGNORES_GRACE"))
+  if (is_offered)
+    wait_until = std::min(wait_until, *state.released_at + offer_patience());
+  else if (leave_ && !canary("MOVE_IGNORES_GRACE"))
     wait_until = std::min(wait_until, leave_->exit_at);
   const bool waits =
     work != work_left::none && now < wait_until && !canary("MOVE_IGNORES_REQUESTS");
+  if (is_offered && !waits && work != work_left::none && !canary("OFFER_GIVES_UP_WORK"))
+    return call_off(now, *hosted, "it waits for a reply, a lock or a stream, or owes a reply");
   if (state.passages && state.passages->current()
       && (!waits || now >= state.passages->next_change()))
     return close_handles(now, *hosted);
@@ -240,13 +264,16 @@ void host::on_requests_checked(time_point now, local_actor_id instance, work_lef
   set_timer(*hosted, next);
 }
 
-void host::on_stalled(time_point now, local_actor_id instance, time_point since) {
+void host::on_stalled(time_point now, local_actor_id instance, time_point since, bool may_kill) {
   auto* hosted = find(instance);
-  // Every other hand-over has its time limit already.
+  // Behind the backlog, each hand-over has its time limit.
   if (hosted == nullptr || hosted->step != hand_over_step::answering || hosted->stopped
-      || !is_passivation(hosted->reason) || hosted->hand_over->is_past_backlog)
+      || hosted->hand_over->is_past_backlog
+      || now - std::max(since, hosted->hand_over->changed_at) < limits_.move_timeout)
     return;
-  if (now - std::max(since, hosted->hand_over->changed_at) < limits_.move_timeout)
+  if (hosted->is_offered())
+    return call_off(now, *hosted, "it makes no progress");
+  if (!is_passivation(hosted->reason) || !may_kill)
     return;
   hosted->step = hand_over_step::exiting;
   set_timer(*hosted, now);

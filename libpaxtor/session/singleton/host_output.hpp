@@ -137,6 +137,15 @@ struct start_failed {
   token grant;
   std::string reason;
 };
+/// R22: as registry::move_declined.
+struct declined {
+  term name;
+  token grant;
+  index offer;
+  std::string reason;
+  /// If valid(), the hand-over of this instance had begun, and is called off.
+  local_actor_id instance{};
+};
 /// No instance runs under this token any more, and none will.
 struct ended {
   term name;
@@ -173,6 +182,8 @@ struct handing_over {
   local_actor_id instance; ///< not valid() if none runs
   stop_reason reason;
   std::size_t peers = 0; ///< those that must still let go
+  /// It may yet be called off, so the instance must not hear of it.
+  bool is_offered = false;
 };
 
 /// A peer has not let go in time. Messages that it still sends may be lost.
@@ -182,9 +193,10 @@ struct peer_timed_out {
   peer_id peer;
 };
 
-using any = std::variant<spawn, check_idle, check_requests, ask_to_exit, kill, give_handle,
-                         deny_handle, ask_to_let_go, started, start_failed, ended, backing_off,
-                         restarted, handing_over, peer_timed_out, load_state, open_passage>;
+using any =
+  std::variant<spawn, check_idle, check_requests, ask_to_exit, kill, give_handle, deny_handle,
+               ask_to_let_go, started, start_failed, ended, backing_off, restarted, handing_over,
+               peer_timed_out, load_state, open_passage, declined>;
 
 } // namespace host_output
 

@@ -124,6 +124,7 @@ applier_output applier::take_output(std::uint64_t most_effort) {
                      std::move(applied.past),
                      std::nullopt};
   out.read_cells = std::exchange(reads_, {});
+  out.probes = std::move(applied.probes);
   out.more = !decided_.empty() && !awaited_;
   schedule(out);
   return out;

@@ -36,10 +36,13 @@ struct applier_output {
   std::vector<cell_read> read_cells{};
   /// Something decided is not applied yet: it costs more than was allowed.
   bool more = false;
+  /// R22: `on_probed` should follow each.
+  std::vector<address_probe> probes{};
 
   [[nodiscard]] bool empty() const {
     return send.empty() && writes.empty() && notes.empty() && to_nodes.empty() && !news
-           && past.empty() && !want_snapshot && !write_cells && read_cells.empty();
+           && past.empty() && !want_snapshot && !write_cells && read_cells.empty()
+           && probes.empty();
   }
 };
 
@@ -100,6 +103,8 @@ public:
   [[nodiscard]] index applied() const { return registrar_.last(); }
   [[nodiscard]] const registry::machine& machine() const { return registrar_.machine(); }
   [[nodiscard]] const std::string& imbalance() const { return registrar_.imbalance(); }
+  [[nodiscard]] const auto& host_warnings() const { return registrar_.host_warnings(); }
+  void on_probed(time_point now, const probe_result& result) { registrar_.on_probed(now, result); }
   [[nodiscard]] std::uint64_t dropped() const {
     return learner_.dropped() + registrar_.dropped() + catch_up_.dropped() + dropped_;
   }

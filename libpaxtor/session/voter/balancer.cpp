@@ -3,8 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "libpaxtor/registry/singletons/balance_round.hpp"
-#include "libpaxtor/registry/singletons/host_shares.hpp"
+#include "libpaxtor/base/text.hpp"
 
 namespace paxtor::session {
 
@@ -16,20 +15,8 @@ constexpr std::chrono::seconds pause_between_surveys{2};
 /// smaller one may be the chance of keys that come and go.
 constexpr unsigned passes_for_notable_imbalance = 2;
 
-/// Singletons of one kind have the same host and the same possible targets.
-std::uint64_t hash_of_kind(const registry::singleton& record) {
-  auto hash = record.host().value;
-  const auto mix = [&hash](const std::string& text) {
-    hash = registry::rendezvous_score(hash, registry::hash_text(text));
-  };
-  mix(record.spec.type);
-  mix(record.spec.interface);
-  for (const auto& [key, value] : record.spec.labels) {
-    mix(key);
-    mix(value);
-  }
-  return hash;
-}
+constexpr const char* needs_balance_level =
+  "rebalance_after needs feature level 5: run paxtor members raise-level";
 
 std::string describe_host_load(const registry::session& host) {
   return "node " + host.name + " has " + std::to_string(host.hosted.size())
@@ -37,44 +24,16 @@ std::string describe_host_load(const registry::session& host) {
          + (registry::votes(host) ? " beside its voter" : "");
 }
 
-} // namespace
-
-std::vector<registry::balance_step::move> balance_pass::step(const registry::balance_view& view,
-                                                             const registry::share_options& options,
-                                                             std::size_t most) {
-  registry::host_shares shares{view.hosts, options};
-  is_complete_ = shares.is_even();
-  if (is_complete_)
-    return {};
-  std::vector<registry::balance_step::move> moves;
-  const auto& names = view.records.shuffled();
-  auto place = names.after(after_);
-  for (std::size_t looks = 0; place != names.end() && looks < looks_per_step && moves.size() < most;
-       ++place, ++looks) {
-    const auto& [name, record] = *place->entry;
-    after_ = name.text();
-    const auto kind = hash_of_kind(record);
-    if (staying_.contains(kind)
-        || !(options.only_rebalanced_types ? view.may_move(record)
-                                           : view.records.can_be_told(record)))
-      continue;
-    const auto& host = *view.records.host_of(record);
-    givers_.insert(host.id);
-    looks += shares.size();
-    if (const auto* target = shares.target_for(name, host, {record.spec})) {
-      shares.count_move(host, *target);
-      moves.push_back({name, record.grant, target->id});
-    } else {
-      staying_.insert(kind);
-    }
-  }
-  is_complete_ = place == names.end();
-  if (is_complete_)
-    for (const auto& [id, host] : view.hosts.all())
-      if (!host.hosted.empty() && !givers_.contains(id))
-        stuck_.insert(id);
-  return moves;
+std::string describe_halt(const failed_move& failure) {
+  return "stopped, because the move of " + failure.name + " failed on node " + failure.node + " ("
+         + failure.error + "): run paxtor members raise-level, so that it tries again";
 }
+
+std::string describe_decline(const failed_move& last) {
+  return "node " + last.node + " has declined to move " + last.name + ": " + last.error;
+}
+
+} // namespace
 
 std::optional<registry::balance_step> balancer::tick(time_point now,
                                                      const registry::machine& state) {
@@ -85,55 +44,93 @@ std::optional<registry::balance_step> balancer::tick(time_point now,
   next_step_ = std::max<time_point>(next_step_, now - step_every / 2) + step_every;
   const bool is_on = wait_ > duration::zero() && view.hosts.level() >= registry::balance_level;
   if (is_on)
-    hosts_.look(now, view.hosts);
+    look_at_hosts(now, view);
+  if (now >= next_host_warnings_)
+    warn_of_hosts(now, view);
   if (now >= next_survey_)
     survey(now, view);
-  if (!is_on || !hosts_.unrest().empty() || view.round.halted_by) {
+  if (!is_on || view.is_halted()) {
     progress_ = {};
     return std::nullopt;
   }
-  const auto left_out = hosts_.crashing().size();
-  auto round = view.round;
-  round.on_step(left_out);
-  // An earlier leader has included a host that this one does not trust yet. Moves without that host
-  // would give its share to the others, and those keys could not move again in this round.
-  if (left_out > round.left_out)
+  if (view.round.changed_at <= planned_at_ && now < in_flight_until_)
     return std::nullopt;
-  auto moves = plan(now, {view.hosts, view.records, view.held, round, view.last});
+  // Another key can take its place at once.
+  if (offers_.review(now, view)) {
+    progress_.moving_passes = 0;
+    progress_.rest_until = now;
+  }
+  const auto left_out = trust_.left_out().size();
+  auto round = view.round;
+  round.on_step(left_out, view.hosts.level());
+  auto moves = plan(now, {view.hosts, view.records, view.held, round, view.crashes, view.last});
   if (moves.empty())
     return std::nullopt;
+  offers_.on_planned(view, moves);
   planned_at_ = view.last;
   in_flight_until_ = now + step_is_lost_after;
-  uneven_since_.reset(); // Nobody needs to act while it makes progress.
   return registry::balance_step{view.last, std::move(moves), left_out};
+}
+
+void balancer::look_at_hosts(time_point now, const registry::balance_view& view) {
+  const auto left_out = trust_.left_out();
+  const auto unrest = hosts_.unrest();
+  trust_.look(now, view);
+  hosts_.look(now, view.hosts, trust_);
+  const bool has_new_host = std::ranges::any_of(left_out, [&](session_id id) {
+    return trust_.hosts().contains(id) && !trust_.left_out().contains(id);
+  });
+  // A type that has lost its last host, like that of a periodic job, has nothing to move.
+  const bool has_calm_type = std::ranges::any_of(unrest, [&](const auto& type) {
+    return !hosts_.unrest().contains(type.first) && hosts_.has_hosts(type.first);
+  });
+  if (has_new_host || has_calm_type)
+    progress_ = {};
+}
+
+pass_rules balancer::rules(time_point now, const registry::balance_view& view) const {
+  pass_rules made{.shares = {.only_rebalanced_types = true,
+                             .same_schema = true,
+                             .left_out = trust_.left_out(),
+                             .stuck = progress_.stuck},
+                  .waiting_types = &hosts_.unrest(),
+                  .is_paused = [this, now](const term& name, const registry::singleton& record) {
+                    return offers_.is_paused(now, name, record);
+                  }};
+  if (view.hosts.level() >= registry::offer_level)
+    for (const auto& [id, host] : trust_.hosts())
+      made.spread_types.insert(host.types.begin(), host.types.end());
+  std::erase_if(made.spread_types,
+                [this](const std::string& type) { return hosts_.unrest().contains(type); });
+  return made;
 }
 
 std::vector<registry::balance_step::move> balancer::plan(time_point now,
                                                          const registry::balance_view& view) {
   using registry::imbalance;
-  const auto moving = registry::moves_under_way(view.hosts);
-  const bool is_in_flight = view.round.changed_at <= planned_at_ && now < in_flight_until_;
-  // During a fail-over, the counts lack the singletons of the host that has ended.
-  if (now < progress_.rest_until || is_in_flight || moving >= max_moving
-      || !view.records.to_reap().empty())
+  if (now < progress_.rest_until)
     return {};
-  registry::share_options options{.only_rebalanced_types = true,
-                                  .same_schema = true,
-                                  .left_out = hosts_.crashing(),
-                                  .stuck = progress_.stuck};
+  const auto moving = registry::moves_under_way(view.hosts);
+  // During a fail-over, the counts lack the singletons of the host that has ended.
+  if (moving >= max_moving || !view.records.to_reap().empty())
+    return {};
+  auto how = rules(now, view);
   std::vector<registry::balance_step::move> moves;
   if (progress_.is_moving) {
-    moves = progress_.pass.step(view, options, std::min(moves_per_step, max_moving - moving));
+    moves = progress_.pass.step(view, how, std::min(moves_per_step, max_moving - moving));
   } else {
-    options.least = progress_.moving_passes < passes_for_notable_imbalance ? imbalance::notable
-                                                                           : imbalance::gross;
-    if (!progress_.pass.step(view, options, 1).empty()) {
+    how.shares.least = progress_.moving_passes < passes_for_notable_imbalance ? imbalance::notable
+                                                                              : imbalance::gross;
+    if (!progress_.pass.step(view, how, 1).empty()) {
       progress_.pass = {};
       progress_.is_moving = true;
       ++progress_.moving_passes;
     }
   }
   if (progress_.pass.is_complete()) {
+    awaits_decliner_ = progress_.pass.has_skipped();
+    if (awaits_decliner_)
+      progress_.moving_passes = 0;
     progress_.stuck = std::exchange(progress_.pass, {}).stuck();
     progress_.is_moving = false;
     progress_.rest_until = now + wait_;
@@ -141,11 +138,24 @@ std::vector<registry::balance_step::move> balancer::plan(time_point now,
   return moves;
 }
 
+// -- for people -----------------------------------------------------------------------------------
+
+void balancer::warn_of_hosts(time_point now, const registry::balance_view& view) {
+  next_host_warnings_ = now + pause_between_surveys / 2;
+  host_warnings_ = crash_loops_.look(now, view);
+  for (const auto id : trust_.left_out())
+    if (auto trouble = trust_.trouble(now, view, id); !trouble.empty())
+      host_warnings_.push_back(std::move(trouble));
+  host_warnings_.resize(std::min(host_warnings_.size(), max_host_warnings));
+}
+
 // It looks for a singleton that `paxtor rebalance` would move. So hosts that differ for a good
 // reason, such as their types or labels, cause no warning.
 void balancer::survey(time_point now, const registry::balance_view& view) {
+  if (offers_.take_success())
+    uneven_since_.reset(); // Nobody needs to act while it makes progress.
   const auto moves =
-    survey_.step(view, {.least = registry::imbalance::gross, .same_schema = true}, 1);
+    survey_.step(view, {{.least = registry::imbalance::gross, .same_schema = true}}, 1);
   if (moves.empty() && !survey_.is_complete())
     return;
   survey_ = {};
@@ -156,34 +166,58 @@ void balancer::survey(time_point now, const registry::balance_view& view) {
     return;
   }
   uneven_since_ = uneven_since_.value_or(now);
-  const bool has_halted = wait_ > duration::zero() && view.round.halted_by;
+  const bool has_halted = wait_ > duration::zero() && view.is_halted();
   if (now - *uneven_since_ < lasting_after + wait_ && !has_halted)
     return;
   const auto& move = moves.front();
   const auto& fuller = *view.records.host_of(view.records.all().at(move.name));
   warning_ = "the singletons are spread unevenly: " + describe_host_load(fuller) + ", and "
-             + describe_host_load(*view.hosts.find(move.target)) + "; " + advice(view, move.target);
+             + describe_host_load(*view.hosts.find(move.target)) + "; " + advice(now, view, move);
 }
 
-std::string balancer::advice(const registry::balance_view& view, session_id emptier) const {
+std::string balancer::advice(time_point now, const registry::balance_view& view,
+                             const registry::balance_step::move& wanted) const {
   if (wait_ == duration::zero())
     return "run paxtor rebalance, or give the voters the option rebalance_after";
   if (view.hosts.level() < registry::balance_level)
-    return "rebalance_after needs feature level 5: run paxtor members raise-level";
-  if (const auto& failure = view.round.halted_by)
-    return "the automatic rebalance has stopped, because the move of " + failure->name
-           + " failed on node " + failure->node + " (" + failure->error
-           + "): when the cause is gone, run paxtor rebalance";
-  if (hosts_.crashing().contains(emptier))
-    return "that node keeps crashing: mend it, and run paxtor rebalance";
-  if (!hosts_.unrest().empty())
-    return "the automatic rebalance waits, because " + hosts_.unrest()
+    return needs_balance_level;
+  if (view.is_halted() && view.round.halted_by)
+    return "the automatic rebalance has " + describe_halt(*view.round.halted_by);
+  const auto& record = view.records.all().at(wanted.name);
+  for (const auto host : {wanted.target, record.host()})
+    if (auto trouble = trust_.trouble(now, view, host); !trouble.empty())
+      return trouble;
+  if (const auto unrest = hosts_.unrest().find(record.spec.type); unrest != hosts_.unrest().end())
+    return "the automatic rebalance of type " + unrest->first + " waits, because " + unrest->second
            + ": wait too, or run paxtor rebalance";
   if (registry::moves_under_way(view.hosts) >= max_moving)
     return "the automatic rebalance waits for slow moves: paxtor names lists them";
+  if (awaits_decliner_ && !view.round.last_decline.node.empty())
+    return "the automatic rebalance tries again later, because "
+           + describe_decline(view.round.last_decline);
   return "the automatic rebalance leaves some alone, such as plain types, lock holders, and keys "
          "that have moved already: paxtor rebalance moves those too, which releases their locks "
          "and resets plain singletons";
+}
+
+std::string balancer::status(const registry::machine& state) const {
+  const auto view = state.balance();
+  if (wait_ == duration::zero())
+    return "off";
+  if (view.hosts.level() < registry::balance_level)
+    return std::string{"off, because "} + needs_balance_level;
+  const auto on = "on, after " + duration_text(std::chrono::ceil<std::chrono::milliseconds>(wait_));
+  if (view.is_halted() && view.round.halted_by)
+    return on + "; it has " + describe_halt(*view.round.halted_by);
+  if (progress_.is_moving || offers_.open() > 0)
+    return on + "; moves under way: " + std::to_string(offers_.open());
+  if (awaits_decliner_ && !view.round.last_decline.node.empty())
+    return on + "; it tries again later, because " + describe_decline(view.round.last_decline);
+  if (const auto& unrest = hosts_.unrest(); !unrest.empty())
+    return on + "; type " + unrest.begin()->first + " waits, because " + unrest.begin()->second;
+  if (const auto hosts = trust_.left_out().size(); hosts > 0)
+    return on + "; hosts that get no moves yet: " + std::to_string(hosts);
+  return on + "; it waits for nothing";
 }
 
 } // namespace paxtor::session

@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// R22: the leader's automatic rebalance, and its warning of a lasting imbalance.
+/// R22: the leader's automatic rebalance, and its warnings about the hosts.
 
 #include <chrono>
 #include <cstddef>
@@ -13,41 +13,13 @@
 
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/registry/machine/machine.hpp"
+#include "libpaxtor/session/voter/balance_pass.hpp"
+#include "libpaxtor/session/voter/crash_loops.hpp"
+#include "libpaxtor/session/voter/host_trust.hpp"
 #include "libpaxtor/session/voter/host_watch.hpp"
-
-namespace paxtor::registry {
-
-struct share_options;
-
-} // namespace paxtor::registry
+#include "libpaxtor/session/voter/offer_book.hpp"
 
 namespace paxtor::session {
-
-/// One walk through all singletons, in short steps, that finds those that should move.
-class balance_pass {
-public:
-  /// A step looks at about so many singletons and hosts, because locks wait meanwhile.
-  static constexpr std::size_t looks_per_step = 500;
-
-  /// Goes on until it has found `most` moves, or has used up a step.
-  [[nodiscard]] std::vector<registry::balance_step::move>
-  step(const registry::balance_view& view, const registry::share_options& options,
-       std::size_t most);
-
-  [[nodiscard]] bool is_complete() const { return is_complete_; }
-  /// The hosts on which a complete pass has found nothing that may move.
-  [[nodiscard]] const std::set<session_id>& stuck() const { return stuck_; }
-
-private:
-  /// The canonical text of the last name that it has looked at.
-  std::string after_;
-  /// A hash for each host and kind of singleton that had no target. Those stay for the rest of the
-  /// pass, or it would chase the counts of keys that come and go.
-  std::set<std::uint64_t> staying_;
-  std::set<session_id> givers_;
-  std::set<session_id> stuck_;
-  bool is_complete_ = false;
-};
 
 /// The registrar has one for as long as its voter leads. It only reads the registry, so a balanced
 /// cluster writes nothing to the log, and a later release may plan otherwise at the same level.
@@ -59,20 +31,30 @@ public:
   static constexpr std::uint64_t max_moving = 10;
   /// An imbalance is *lasting* after this time, plus `rebalance_after`.
   static constexpr std::chrono::seconds lasting_after{30};
+  static constexpr std::size_t max_host_warnings = 20;
 
   /// With a `rebalance_after` of zero, it only warns.
-  explicit balancer(duration rebalance_after) : wait_(rebalance_after), hosts_(rebalance_after) {}
+  explicit balancer(duration rebalance_after)
+      : wait_(rebalance_after),
+        trust_(rebalance_after),
+        hosts_(rebalance_after),
+        offers_(rebalance_after) {}
 
   /// Returns a step to propose. It does no harm if that is lost or late.
   [[nodiscard]] std::optional<registry::balance_step> tick(time_point now,
                                                            const registry::machine& state);
+  /// As in `host_trust`.
+  [[nodiscard]] std::vector<address_probe> take_probes() { return trust_.take_probes(); }
+  void on_probed(time_point now, const probe_result& result) { trust_.on_probed(now, result); }
 
-  /// For `cluster_counts::imbalance`.
+  /// For `cluster_counts`: its `imbalance`, `rebalance` and `host_warnings`.
   [[nodiscard]] const std::string& warning() const { return warning_; }
+  [[nodiscard]] std::string status(const registry::machine& state) const;
+  [[nodiscard]] const std::vector<std::string>& host_warnings() const { return host_warnings_; }
 
 private:
-  /// What it has done since the hosts became calm. A pass that only searches for an imbalance
-  /// precedes each pass that moves.
+  /// What it has done since the last host or type has become ready. A pass that only searches for
+  /// an imbalance precedes each pass that moves.
   struct progress {
     balance_pass pass;
     bool is_moving = false;
@@ -81,15 +63,23 @@ private:
     time_point rest_until{};
   };
 
+  void look_at_hosts(time_point now, const registry::balance_view& view);
+  [[nodiscard]] pass_rules rules(time_point now, const registry::balance_view& view) const;
   [[nodiscard]] std::vector<registry::balance_step::move> plan(time_point now,
                                                                const registry::balance_view& view);
+  void warn_of_hosts(time_point now, const registry::balance_view& view);
   void survey(time_point now, const registry::balance_view& view);
-  [[nodiscard]] std::string advice(const registry::balance_view& view, session_id emptier) const;
+  [[nodiscard]] std::string advice(time_point now, const registry::balance_view& view,
+                                   const registry::balance_step::move& wanted) const;
 
   duration wait_;
+  host_trust trust_;
   host_watch hosts_;
+  offer_book offers_;
   time_point next_step_{};
   progress progress_;
+  /// The last pass has left out a key or a host that had declined.
+  bool awaits_decliner_ = false;
   /// The last step is in flight until the registry shows a later change, or until that time.
   index planned_at_;
   time_point in_flight_until_{};
@@ -98,6 +88,9 @@ private:
   time_point next_survey_{};
   std::optional<time_point> uneven_since_;
   std::string warning_;
+  crash_loops crash_loops_;
+  time_point next_host_warnings_{};
+  std::vector<std::string> host_warnings_;
 };
 
 } // namespace paxtor::session

@@ -1,10 +1,10 @@
 #include "libpaxtor/session/voter/host_watch.hpp"
 
 #include <algorithm>
-#include <string_view>
 #include <utility>
 
-#include "libpaxtor/registry/singletons/balance_round.hpp"
+#include "libpaxtor/registry/sessions.hpp"
+#include "libpaxtor/session/voter/host_trust.hpp"
 
 namespace paxtor::session {
 
@@ -15,70 +15,67 @@ std::string build_of_host(const registry::session& host) {
   return label != host.labels.end() ? label->second : std::string{};
 }
 
-int waits_after_crashes(std::uint64_t crashes) {
-  if (crashes < registry::repeated_crashes)
-    return 0;
-  const auto doublings = std::min(crashes - registry::repeated_crashes, host_watch::max_doublings);
-  return host_watch::long_wait_factor * static_cast<int>(1U << doublings);
-}
-
 } // namespace
 
-void host_watch::look(time_point now, const registry::sessions& nodes) {
-  std::erase_if(trusted_from_,
-                [&](const auto& known) { return nodes.find_open(known.first) == nullptr; });
-  crashing_.clear();
-  host_set hosts;
-  const registry::session* draining = nullptr;
-  for (const auto& [id, host] : nodes.all()) {
-    if (host.types.empty())
-      continue;
-    const auto [trusted, is_new] = trusted_from_.try_emplace(id, now);
-    if (is_new)
-      trusted->second += wait_ * waits_after_crashes(registry::crashes_in_a_row(nodes, host));
-    if (now < trusted->second)
-      crashing_.insert(id);
-    else
-      hosts.emplace(id, host.drained);
-    if (host.drained && host.hosted.size() + host.outgoing.size() > 0)
-      draining = &host;
+void host_watch::look(time_point now, const registry::sessions& nodes, const host_trust& trust) {
+  std::map<std::string, host_set> hosts_of;
+  for (const auto& [id, host] : trust.hosts())
+    if (!host.keeps_crashing)
+      for (const auto& type : host.types)
+        hosts_of[type].emplace(id, nodes.find(id)->drained);
+  std::erase_if(types_, [&](const auto& type) { return !hosts_of.contains(type.first); });
+  unrest_.clear();
+  for (const auto& [type, hosts] : hosts_of)
+    if (auto why = look_at_type(now, nodes, types_[type], hosts); !why.empty())
+      unrest_.emplace(type, std::move(why));
+}
+
+std::string host_watch::look_at_type(time_point now, const registry::sessions& nodes,
+                                     type_state& type, const host_set& hosts) const {
+  if (hosts != type.hosts)
+    on_change(now, nodes, type, hosts);
+  std::string why = "its hosts or the leader have just changed";
+  for (const auto& [id, is_drained] : hosts) {
+    const auto& host = *nodes.find(id);
+    if (is_drained && host.hosted.size() + host.outgoing.size() > 0) {
+      disturb(now, type);
+      why = "the drain of node " + host.name + " has not finished";
+    }
   }
-  if (hosts != hosts_)
-    on_change(now, nodes, hosts);
-  if (draining != nullptr) {
-    calm_from_ = now + wait_;
-    unrest_ = "the drain of node " + draining->name + " has not finished";
-  } else if (now < deploy_ends_) {
-    unrest_ = "the hosts run different builds, as in a deploy";
-  } else {
-    unrest_ = now < calm_from_ ? "the hosts or the leader have just changed" : "";
+  if (now >= type.deploy_limit)
+    return {};
+  if (now < type.deploy_ends)
+    return "its hosts run different builds, as in a deploy";
+  return now < std::min(type.calm_from, type.unrest_limit) ? why : "";
+}
+
+void host_watch::disturb(time_point now, type_state& type) const {
+  if (now >= std::max(type.calm_from, type.deploy_ends)) {
+    type.unrest_limit = now + longest_unrest * wait_;
+    type.deploy_limit = now + longest_deploy * wait_;
   }
+  type.calm_from = now + wait_;
 }
 
 // A deploy brings a new build, or takes hosts away while a type has two builds. A canary that stays
 // does neither, so hosts that join beside it wait only as long as usual.
-void host_watch::on_change(time_point now, const registry::sessions& nodes, const host_set& hosts) {
+void host_watch::on_change(time_point now, const registry::sessions& nodes, type_state& type,
+                           const host_set& hosts) const {
+  disturb(now, type);
   std::set<std::string> builds;
-  std::map<std::string_view, std::string> build_of_type;
-  bool is_mixed = false;
-  for (const auto& [id, is_drained] : hosts) {
-    if (is_drained)
-      continue;
-    const auto& host = *nodes.find(id);
-    const auto build = build_of_host(host);
-    builds.insert(build);
-    for (const auto& type : host.types)
-      if (registry::allows_rebalance(host, type)
-          && build_of_type.try_emplace(type, build).first->second != build)
-        is_mixed = true;
+  for (const auto& [id, is_drained] : hosts)
+    if (!is_drained)
+      builds.insert(build_of_host(*nodes.find(id)));
+  if (builds.size() < 2) {
+    // The last host of the deploy is still to come.
+    if (now < std::exchange(type.deploy_ends, now))
+      type.unrest_limit = now + longest_unrest * wait_;
+  } else if (!std::ranges::includes(type.builds, builds)
+             || !std::ranges::includes(hosts, type.hosts)) {
+    type.deploy_ends = now + deploy_step * wait_;
   }
-  if (!is_mixed)
-    deploy_ends_ = now;
-  else if (!std::ranges::includes(builds_, builds) || !std::ranges::includes(hosts, hosts_))
-    deploy_ends_ = now + long_wait_factor * wait_;
-  calm_from_ = now + wait_;
-  builds_ = std::move(builds);
-  hosts_ = hosts;
+  type.builds = std::move(builds);
+  type.hosts = hosts;
 }
 
 } // namespace paxtor::session

@@ -1,9 +1,8 @@
 #pragma once
 
 /// \file
-/// R22: tells when the hosts have been the same for long enough to rebalance.
+/// R22: tells when the hosts of a type have been the same for long enough to rebalance it.
 
-#include <cstdint>
 #include <map>
 #include <set>
 #include <string>
@@ -19,41 +18,53 @@ class sessions;
 
 namespace paxtor::session {
 
-/// Owned by `balancer`. All its times count from its first look, so a new leader waits anew.
+class host_trust;
+
+/// Owned by `balancer`. All its times count from its first look, so a new leader waits anew. Each
+/// type waits only for its own hosts, so another program in the cluster holds up nothing.
 class host_watch {
 public:
-  /// A deploy, and a host that keeps crashing, wait so many times as long as other changes.
-  static constexpr int long_wait_factor = 10;
-  /// Each further crash doubles a host's wait, but only so often.
-  static constexpr std::uint64_t max_doublings = 3;
+  /// These are multiples of `wait`. Hosts that keep changing hold a type up for so long at most.
+  static constexpr int longest_unrest = 3;
+  /// The wait after each step of a deploy, and after its first step at most.
+  static constexpr int deploy_step = 10;
+  static constexpr int longest_deploy = 30;
 
   /// `wait`: the option `rebalance_after`.
   explicit host_watch(duration wait) : wait_(wait) {}
 
-  /// Costs O(sessions).
-  void look(time_point now, const registry::sessions& nodes);
+  /// Costs O(hosts * types).
+  void look(time_point now, const registry::sessions& nodes, const host_trust& trust);
 
-  /// Completes "the automatic rebalance waits, because ...". Empty: the hosts are calm.
-  [[nodiscard]] const std::string& unrest() const { return unrest_; }
-  /// Hosts that keep crashing. Their coming and going is no unrest, or one of them could keep the
-  /// healthy hosts uneven for ever.
-  [[nodiscard]] const std::set<session_id>& crashing() const { return crashing_; }
+  /// The types that wait. Each text completes "the automatic rebalance waits, because ...".
+  [[nodiscard]] const std::map<std::string, std::string>& unrest() const { return unrest_; }
+  [[nodiscard]] bool has_hosts(const std::string& type) const { return types_.contains(type); }
 
 private:
-  /// For each host, whether it is drained.
+  /// For each host, whether it is drained. Those that keep crashing are missing, because their
+  /// coming and going would only hold up the healthy ones.
   using host_set = std::map<session_id, bool>;
 
-  void on_change(time_point now, const registry::sessions& nodes, const host_set& hosts);
+  struct type_state {
+    host_set hosts;
+    std::set<std::string> builds;
+    time_point calm_from{};
+    time_point deploy_ends{};
+    /// The two limits of the present unrest.
+    time_point unrest_limit{};
+    time_point deploy_limit{};
+  };
+
+  void disturb(time_point now, type_state& type) const;
+  void on_change(time_point now, const registry::sessions& nodes, type_state& type,
+                 const host_set& hosts) const;
+  /// Empty: it does not wait.
+  [[nodiscard]] std::string look_at_type(time_point now, const registry::sessions& nodes,
+                                         type_state& type, const host_set& hosts) const;
 
   duration wait_;
-  std::map<session_id, time_point> trusted_from_;
-  std::set<session_id> crashing_;
-  /// Without those that keep crashing.
-  host_set hosts_;
-  std::set<std::string> builds_;
-  time_point calm_from_{};
-  time_point deploy_ends_{};
-  std::string unrest_;
+  std::map<std::string, type_state> types_;
+  std::map<std::string, std::string> unrest_;
 };
 
 } // namespace paxtor::session

@@ -68,6 +68,8 @@ void registrar::balance(time_point now) {
     note_progress(applied_, last_);
     out_.notes.front().balance = std::move(step);
   }
+  for (auto& probe : balancer_.take_probes())
+    out_.probes.push_back(std::move(probe));
 }
 
 void registrar::on_merged(const registry::cell_section& merged) {
@@ -310,8 +312,11 @@ void registrar::answer(const ready_read& what) {
   const registry::silences none;
   const auto& silent = what.silent ? *what.silent : none;
   auto known = machine_.ask(what.what, silent);
-  if (auto* counts = std::get_if<cluster_counts>(&known))
+  if (auto* counts = std::get_if<cluster_counts>(&known)) {
     counts->imbalance = imbalance();
+    counts->rebalance = balancer_.status(machine_);
+    counts->host_warnings = host_warnings();
+  }
   if (const auto* query = std::get_if<registry::query_changes>(&what.what);
       query != nullptr && std::get<registry::feed_page>(known).current) {
     const std::string_view key{query->filter.key};
@@ -379,6 +384,7 @@ registrar_output registrar::take_output() {
               std::make_move_iterator(out_.send.end()));
   out_.send.clear();
   registrar_output result{std::move(send), std::move(out_.notes), std::exchange(out_.past, {})};
+  result.probes = std::exchange(out_.probes, {});
   out_.notes.clear();
   result.backups = std::exchange(out_.backups, {});
   if (events_due_ || events_.size() >= many_events || !result.past.questions.empty()) {

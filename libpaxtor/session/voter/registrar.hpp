@@ -28,6 +28,7 @@ struct registrar_output {
   past_news past;
   /// Confirmed requests for parts of a backup, which the applier serves from the log.
   std::vector<ready_read> backups{};
+  std::vector<address_probe> probes{};
 };
 
 /// The registry at work: applies decided entries, sends answers and effects while its voter leads,
@@ -71,7 +72,9 @@ public:
   void tick();
   /// R22: gives the leader's balancer its turn.
   void balance(time_point now);
-  /// As `balancer::warning`. Empty unless this voter leads.
+  void on_probed(time_point now, const probe_result& result) { balancer_.on_probed(now, result); }
+  /// As in `balancer`. Both are empty unless this voter leads.
+  [[nodiscard]] const auto& host_warnings() const { return balancer_.host_warnings(); }
   [[nodiscard]] const std::string& imbalance() const { return balancer_.warning(); }
 
   /// As machine::on_merged.

@@ -228,6 +228,8 @@ void voter::turn_of_applier() {
       });
     append(out_.to_nodes, std::move(out.to_nodes));
     append(out_.events, std::move(out.past.events));
+    for (const auto& probe : out.probes)
+      applier_.on_probed(now_, {probe.session, {}});
     for (auto& question : out.past.questions)
       out_.to_nodes.push_back(
         {question.node, session::read_answer{question.id, registry::encode(question.known)}});

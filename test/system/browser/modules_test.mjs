@@ -44,6 +44,7 @@ const {SizeScan} = await load('states.js');
 const {busiestKeys, failingTypes, runningByHost, slowest, stalledKeys} = await load('types.js');
 const {timeParts} = await load('slow.js');
 const {keyWarnings} = await load('warnings.js');
+const {hostWarnings} = await load('words.js');
 const {EventParser} = await load('stream.js');
 const {isPassing, mark, sentence, spoken, summary} = await load('words.js');
 
@@ -591,4 +592,10 @@ test('the table of hosts adds up the types, and has idle hosts too', async () =>
   assert.deepEqual(extremes(loads, 2), [loads[1], loads[2]]);
   memory.short = true;
   assert.deepEqual(extremes(loads, 2), [loads[0], loads[2]]);
+});
+
+test('the headline has the first warnings about hosts', () => {
+  assert.deepEqual(hostWarnings({}), []);
+  assert.deepEqual(hostWarnings({host_warnings: ['node a has crashed']}), ['Node a has crashed. ']);
+  assert.match(hostWarnings({host_warnings: ['a', 'b', 'c']}).join(''), /^a. b. paxtor status has more/);
 });

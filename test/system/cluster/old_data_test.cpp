@@ -128,7 +128,7 @@ void check_migrated(const kept_nodes& nodes) {
   const auto spare = nodes.run("entries", {"kinds", "paxtor.migrated"});
   CHECK(contains(spare.out, R"(["paxtor.migrated",1,)"));
   CHECK(contains(spare.out, R"("float")"));
-  CHECK(nodes.run("status", {"--json"}).json()["level"] == 5);
+  CHECK(nodes.run("status", {"--json"}).json()["level"] == 6);
 }
 
 void open_19d7842(const std::string& kind) {
@@ -278,7 +278,7 @@ void kill_during_raise(const std::string& kind, std::map<std::string, std::strin
     }
     return false;
   }));
-  CHECK(nodes.run("status", {"--json"}).json()["level"] == 5);
+  CHECK(nodes.run("status", {"--json"}).json()["level"] == 6);
   for (const auto& name : nodes.names) {
     nodes.wait_ready(name);
     CHECK(
