@@ -219,6 +219,11 @@ TEST_CASE_FIXTURE(fleet, "R22: a drain that never ends holds the leader up for a
   CHECK(steps == 0);
   lead(3s);
   CHECK(spread()["h2"] == 10);
+  lead(30 * calm);
+  add("h3", built_as("new"));
+  lead(9 * calm);
+  CHECK(says("as in a deploy"));
+  CHECK(spread()["h3"] == 0);
 }
 
 // -- a host must earn its moves -------------------------------------------------------------------

@@ -37,8 +37,9 @@ std::string host_watch::look_at_type(time_point now, const registry::sessions& n
   std::string why = "its hosts or the leader have just changed";
   for (const auto& [id, is_drained] : hosts) {
     const auto& host = *nodes.find(id);
-    if (is_drained && host.hosted.size() + host.outgoing.size() > 0) {
-      disturb(now, type);
+    // After the limit, a drain that never ends must not take the wait from later changes.
+    if (is_drained && host.hosted.size() + host.outgoing.size() > 0 && now < type.unrest_limit) {
+      type.calm_from = now + wait_;
       why = "the drain of node " + host.name + " has not finished";
     }
   }
@@ -49,19 +50,15 @@ std::string host_watch::look_at_type(time_point now, const registry::sessions& n
   return now < std::min(type.calm_from, type.unrest_limit) ? why : "";
 }
 
-void host_watch::disturb(time_point now, type_state& type) const {
+// A deploy brings a new build, or takes hosts away while a type has two builds. A canary that stays
+// does neither, so hosts that join beside it wait only as long as usual.
+void host_watch::on_change(time_point now, const registry::sessions& nodes, type_state& type,
+                           const host_set& hosts) const {
   if (now >= std::max(type.calm_from, type.deploy_ends)) {
     type.unrest_limit = now + longest_unrest * wait_;
     type.deploy_limit = now + longest_deploy * wait_;
   }
   type.calm_from = now + wait_;
-}
-
-// A deploy brings a new build, or takes hosts away while a type has two builds. A canary that stays
-// does neither, so hosts that join beside it wait only as long as usual.
-void host_watch::on_change(time_point now, const registry::sessions& nodes, type_state& type,
-                           const host_set& hosts) const {
-  disturb(now, type);
   std::set<std::string> builds;
   for (const auto& [id, is_drained] : hosts)
     if (!is_drained)

@@ -55,7 +55,6 @@ private:
     time_point deploy_limit{};
   };
 
-  void disturb(time_point now, type_state& type) const;
   void on_change(time_point now, const registry::sessions& nodes, type_state& type,
                  const host_set& hosts) const;
   /// Empty: it does not wait.
