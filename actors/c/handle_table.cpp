@@ -93,10 +93,10 @@ void handle_table::refuse_self_deadlock(paxtor_handle node, const lock_handle& l
   for (const auto& wanted : lock.wanted()) {
     const auto last = claims_.upper_bound({node, caller, wanted.text(), next_});
     for (auto next = claims_.lower_bound({node, caller, wanted.text(), 0}); next != last; ++next) {
-      const auto& earlier = static_cast<const lock_handle&>(*find(std::get<3>(*next)).target);
-      if (earlier.is_held() && (earlier.is_exclusive() || lock.is_exclusive()))
+      // Also a reader, which would wait behind a writer that waits for its first lock.
+      if (find(std::get<3>(*next)).target->is_held())
         throw failure{PAXTOR_DEADLOCK, "this thread or task holds " + wanted.text()
-                                         + " already, and would wait for itself: release it first"};
+                                         + " already, and could wait for itself: release it first"};
     }
   }
 }

@@ -107,7 +107,6 @@ public:
   [[nodiscard]] paxtor_grant read_grant(std::uint32_t index) const;
 
   [[nodiscard]] const std::vector<key>& wanted() const { return wanted_; }
-  [[nodiscard]] bool is_exclusive() const { return options_.holders == 1; }
 
 private:
   void on_actor_ended(bool is_closed) override;

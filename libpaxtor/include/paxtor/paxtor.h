@@ -35,7 +35,7 @@ enum {
   PAXTOR_BUSY = 2,
   /** The timeout has passed. Nothing is held. */
   PAXTOR_TIMED_OUT = 3,
-  /** The request would wait for a lock that its own `caller` holds. */
+  /** Its own `caller` holds one of the keys, so the request could wait for itself. */
   PAXTOR_DEADLOCK = 4,
   /** The node is losing its lease. Stop the work, and release the lock at once. */
   PAXTOR_OWNERSHIP_LOST = 5,
@@ -80,8 +80,8 @@ typedef struct paxtor_lock_options {
   uint64_t holders;
   /** If the holder's process dies or loses the cluster, nobody takes its place for this long. */
   int64_t lock_delay_ms;
-  /** A number for the thread or task that asks, or 0. A request gets PAXTOR_DEADLOCK if it would
-   * wait for a lock of this node that has the same number. */
+  /** A number for the thread or task that asks, or 0. A request gets PAXTOR_DEADLOCK if a lock of
+   * this node with the same number holds one of its keys, unless its timeout is 0. */
   uint64_t caller;
   /** At most 256 bytes of UTF-8, which observers and `paxtor why` show. */
   const char* note;

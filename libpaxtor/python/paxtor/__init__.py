@@ -10,6 +10,7 @@ All times are seconds.
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import json
 import math
@@ -217,7 +218,8 @@ class Held:
     async def lost(self) -> None:
         """Waits until it is no longer valid."""
         while self.valid:
-            await _readable(self._handle)
+            with contextlib.suppress(Invalid):  # Another thread has just released it.
+                await _readable(self._handle)
 
     def fileno(self) -> int:
         """A descriptor that becomes readable at the loss. The release closes it."""
@@ -442,7 +444,7 @@ def join(**options: str | int | bool | Sequence[str] | os.PathLike[str]) -> Clus
 
     It takes the node options, such as `ttl="5s"` or `alone=True`. Variables such as PAXTOR_VOTERS set the others.
     """
-    texts = [_text(f"{name}={value if isinstance(value, (str, os.PathLike)) else json.dumps(value)}")
+    texts = [_text(f"{name}={os.fspath(value) if isinstance(value, (str, os.PathLike)) else json.dumps(value)}")
              for name, value in options.items()]
     cluster = Cluster()
     problems: list[Error] = []

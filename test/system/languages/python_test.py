@@ -97,11 +97,14 @@ class Locks(WithVoter):
 
     def test_semaphores_and_readers(self):
         cluster = self.join()
-        with cluster.lock("a", holders=2) as first, cluster.lock("z", "a", holders=2) as second:
+        with cluster.lock("a", holders=2) as first:
+            second = cluster.lock("z", "a", holders=2).acquire()
             self.assertEqual((first.slots, second.slots), ((0,), (0, 1)))
             self.assertRaises(paxtor.TimedOut, cluster.lock("a", holders=2, timeout=0.05).acquire)
-        reading = cluster.lock("r", holders=paxtor.SHARED)
+            second.release()
+        reading = cluster.lock("r", holders=paxtor.SHARED, timeout=0)
         with reading as outer:
+            self.assertRaises(paxtor.Deadlock, cluster.lock("r", holders=paxtor.SHARED).__enter__)
             with reading as inner:
                 self.assert_taken(cluster, "r")
             self.assertEqual((outer.valid, inner.valid), (True, False))
