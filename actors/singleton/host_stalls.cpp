@@ -101,7 +101,9 @@ void host_actor::look_for_stall(instance& running) {
   auto& traffic = *running.traffic;
   if (running.limit && running.state->group() != 0)
     running.limit->count_children();
-  const bool has_work = !net::waits_for_message(running.actor) || traffic.has_open_requests()
+  // Before the probe, which wakes the actor.
+  const bool is_blocked = net::waits_for_message(running.actor);
+  const bool has_work = !is_blocked || traffic.has_open_requests()
                         || running.surveyed_round.has_value()
                         || (running.limit && running.limit->has_unhandled())
                         || (traffic.is_probing() && traffic.arrivals() > 0);
@@ -114,7 +116,7 @@ void host_actor::look_for_stall(instance& running) {
     child.is_seen = false;
   if (const auto early = stall_of(running, passes_until_why_tells)) {
     // A kill cannot interrupt a handler, and would only lose the messages behind it.
-    const bool awaits = !early->in_child && net::waits_for_message(running.actor);
+    const bool awaits = !early->in_child && is_blocked;
     const auto now = boot_now();
     host_.on_stalled(now, local_actor_id{running.actor->id()},
                      now - std::chrono::seconds{early->seconds},
