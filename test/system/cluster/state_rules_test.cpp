@@ -186,10 +186,10 @@ TEST_CASE("state repair: a rounded number is found wherever it moves, and an exa
   CHECK(verdict(id_text + "," + even_text, even_text, {true}) == "exact");
   CHECK(verdict(id_text + "," + even, even, {true}) == "exact");
   CHECK(verdict(id_text, even_text, {true, "--arg id " + even}) == "exact");
-  CHECK(verdict(id_text, even_text, {true}) == "doubtful");
   CHECK(verdict("1", even_text, {true}) == "doubtful");
   // Such an id becomes a number, or the filter makes one from a number in its arguments.
   CHECK(verdict(id_text, even) == "rounded");
+  CHECK(verdict(id_text, even_text, {true}) == "rounded");
   CHECK(verdict("1", even_text, {true, id + " | tostring"}) == "rounded");
 
   CHECK(tools::has_rounded_probe(R"({"rounding_probe": 1111111111111111200})"));

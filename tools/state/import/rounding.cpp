@@ -93,9 +93,10 @@ struct close_numbers {
     for (const auto& [text, count] : by_text) {
       if (count.after == 0 || !looks_like_double(text, value))
         continue;
-      // No tool rounds a string. So ids that were texts, and still are, may come and go.
+      // Ids that are texts may come and go, unless one turns into its own double on the way.
       const bool is_number = has_lost_number || count.gained_as_number > 0;
-      if (lost != by_text.end() && lost->first != text && is_number
+      const bool is_converted = tool_rounds && count.after > count.before && !count.is_typed;
+      if (lost != by_text.end() && lost->first != text && (is_number || is_converted)
           && (count.after > count.before || tool_rounds))
         return rounded_number{lost->first + " to " + text, true};
       if (count.before > 0 || count.is_typed || was_float)
