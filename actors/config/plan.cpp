@@ -351,8 +351,10 @@ caf::expected<plan> make_plan(const node_options& options) {
   if (result.options.name.empty()) {
     // A directory keeps the first name for good, so that one must be unique from the start.
     result.may_change_name = options.data_dir.empty();
-    result.options.name =
-      result.may_change_name ? default_name() : with_random_suffix(default_name());
+    const auto usual = default_name();
+    const bool is_voter = std::ranges::any_of(
+      options.voters, [&](const std::string& voter) { return voter.starts_with(usual + '='); });
+    result.options.name = result.may_change_name || is_voter ? usual : with_random_suffix(usual);
   }
   constexpr step steps[] = {check_each,      expand_alone,   check_voters, check_standby,
                             check_addresses, check_times,    check_tls,    check_guardian,
