@@ -41,6 +41,7 @@ result<actors::release_policies> actors::policies_for(const std::string& written
   const bool knows_0_5 = release == 0 || release >= release_number(0, 5);
   const bool knows_0_6 = release == 0 || release >= release_number(0, 6);
   const bool knows_0_8 = release == 0 || release >= release_number(0, 8);
+  const bool knows_0_9 = release == 0 || release >= release_number(0, 9);
   return release_policies{.handle_is_sender = knows_0_5,
                           .app_errors_refuse = knows_0_5,
                           .feed_omits_values = knows_0_5,
@@ -52,7 +53,8 @@ result<actors::release_policies> actors::policies_for(const std::string& written
                           .keeps_http_connections = knows_0_8,
                           .subscription_is_activity = knows_0_8,
                           .passivation_ends_await = release != release_number(0, 8),
-                          .probes_hosts = release != release_number(0, 8)};
+                          .probes_hosts = release != release_number(0, 8),
+                          .sheds_calls_without_key = knows_0_9};
 }
 
 } // namespace paxtor

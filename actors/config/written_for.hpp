@@ -40,6 +40,8 @@ struct release_policies {
   bool passivation_ends_await = true;
   /// As the leader, a voter moves singletons only to hosts that it can dial. Only 0.8 did not ask.
   bool probes_hosts = true;
+  /// An overloaded key may drop a late HTTP call that has no idempotency key.
+  bool sheds_calls_without_key = true;
 };
 
 /// `written_for` is that node option. If it is empty, the version counts that the program has asked

@@ -115,6 +115,7 @@ caf::error door::serve_all(const actors::plan& what) {
   options.room = capacity::for_descriptors(actors::descriptors_beside_links());
   if (what.options.http_calls) {
     max_calls_ = options.room.max_kept();
+    sheds_without_key_ = what.policies.sheds_calls_without_key;
     options.keeps_alive = what.policies.keeps_http_connections;
   }
   options.answer = [this](request asked, const responder& client) {
@@ -216,7 +217,7 @@ void door::call(request what, const responder& client) {
                  to_string(errc::not_joined)});
   if (!caller_) {
     std::lock_guard guard{mutex_};
-    caller_.emplace(client.loop(), cluster{node_}, max_calls_);
+    caller_.emplace(client.loop(), cluster{node_}, max_calls_, sheds_without_key_);
   }
   caller_->call(wanted.take(), send);
 }

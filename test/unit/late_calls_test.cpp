@@ -128,6 +128,8 @@ TEST_CASE_FIXTURE(soft_instance, "a call with a soft deadline runs late on a key
   SUBCASE("a batch has the key to itself, until another caller waits") {
     newest_has_left = 0s;
     run(1000, 100ms, 30s);
+    newest_has_left = 60s;
+    run(1000, 100ms, 30s);
     newest_has_left = 1ms;
     CHECK_FALSE(begins(30s));
   }

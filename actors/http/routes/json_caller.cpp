@@ -136,11 +136,13 @@ session::once_caller::step step_after_error(session::once_caller& tries, bool ha
 
 } // namespace
 
-json_caller::json_caller(net::event_loop& loop, cluster api, std::size_t max_calls)
+json_caller::json_caller(net::event_loop& loop, cluster api, std::size_t max_calls,
+                         bool sheds_without_key)
     : loop_(loop),
       api_(std::move(api)),
       requests_(loop, api_),
       shares_(max_calls),
+      sheds_without_key_(sheds_without_key),
       forget_handles_(loop, [this] { handles_.clear(); }) {}
 
 void json_caller::call(json_request request, result_handler on_result) {
@@ -297,8 +299,11 @@ caf::actor json_caller::handle_of(const std::string& type, const key& name) {
 
 void json_caller::send_try(call_id id) {
   const auto& open = calls_.at(id);
-  requests_.send(open.singleton, open.message,
-                 {.at = open.tries.deadline(), .is_soft = open.request.idempotency_key.empty()},
+  const bool has_key = !open.request.idempotency_key.empty();
+  const auto deadline = has_key || sheds_without_key_
+                          ? session::call_deadline{open.tries.deadline(), !has_key}
+                          : session::call_deadline{};
+  requests_.send(open.singleton, open.message, deadline,
                  [this, id](const caf::message& reply) { on_reply(id, reply); });
 }
 

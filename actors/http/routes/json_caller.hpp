@@ -35,8 +35,9 @@ class json_caller {
 public:
   using result_handler = std::function<void(const json_result&)>;
 
-  /// `max_calls`: see call_shares.
-  json_caller(net::event_loop& loop, cluster api, std::size_t max_calls);
+  /// `max_calls`: see call_shares. `sheds_without_key`: as in release_policies.
+  json_caller(net::event_loop& loop, cluster api, std::size_t max_calls,
+              bool sheds_without_key = true);
 
   /// Starts the singleton if needed, but only if a host has offered this call for this key.
   /// `on_result` runs once, perhaps before this returns, and may make the next call.
@@ -93,6 +94,7 @@ private:
   const cluster api_;
   loop_requests requests_;
   call_shares shares_;
+  bool sheds_without_key_;
   std::map<call_id, open_call> calls_;
   call_id last_id_ = 0;
 

@@ -71,8 +71,10 @@ public:
     if (!backlog.sheds && waited >= timeout + soft_grace) {
       if (backlog.overdue++ == 0)
         backlog.first_overdue = now;
+      // A caller with a much longer timeout is served behind this backlog too.
+      const bool helps = now < newest_deadline && newest_deadline <= now + 2 * timeout;
       backlog.sheds = backlog.overdue > refusals_before_shedding
-                      && now - backlog.first_overdue >= soft_grace && now < newest_deadline;
+                      && now - backlog.first_overdue >= soft_grace && helps;
     }
     return !backlog.sheds || waited < timeout / 2;
   }
