@@ -359,7 +359,7 @@ TEST_CASE("passivation: it ends an await that never returns, and no slow backlog
 }
 
 TEST_CASE("hand-over: the exit message comes although the voters have stopped first") {
-  nodes cluster{3, 12s};
+  nodes cluster{3, 20s};
   auto& host = cluster.add("host");
   const gate never;
   std::atomic<int> saves = 0;

@@ -885,7 +885,11 @@ TEST_CASE("grace period: a lease that runs out shortens it") {
   REQUIRE(f.wake() == 6s);
   CHECK(f.take<out::handing_over>().empty());
   duration left = 3s;
+  bool is_renewed = false;
   SUBCASE("in time") {}
+  SUBCASE("the voters come back") {
+    is_renewed = true;
+  }
   SUBCASE("the host hears of it late") {
     left = 1s;
   }
@@ -894,10 +898,13 @@ TEST_CASE("grace period: a lease that runs out shortens it") {
   f.host.on_let_go(f.now, f.take_one<out::ask_to_let_go>().peer, f.name, grant);
   f.host.on_requests_checked(f.now, first, work_left::waiting);
   CHECK(f.take<out::ask_to_exit>().empty());
-  f.pass(left / 4);
-  f.host.on_lease(f.now, left * 3 / 4);
+  f.pass(left * 7 / 10);
+  f.host.on_lease(f.now, is_renewed ? 9s : left * 3 / 10);
   f.host.on_requests_checked(f.now, first, work_left::waiting);
-  CHECK(f.take_one<out::ask_to_exit>().time_left == left * 3 / 4);
+  if (is_renewed)
+    CHECK(f.take<out::ask_to_exit>().empty());
+  else
+    CHECK(f.take_one<out::ask_to_exit>().time_left == left * 3 / 10);
 }
 
 TEST_CASE("grace period: a lease that outlasts it, or has ended, changes nothing") {

@@ -419,8 +419,8 @@ std::optional<time_point> host::next_wake() const {
     due = std::min(due, early_until_);
   if (leave_ && leave_->hand_over_all_at)
     due = std::min(due, *leave_->hand_over_all_at);
-  if (leave_ && leave_->lease_short_at)
-    due = std::min(due, *leave_->lease_short_at);
+  if (lease_short_at_)
+    due = std::min(due, *lease_short_at_);
   return due != time_point::max() ? std::optional{due} : std::nullopt;
 }
 

@@ -143,7 +143,8 @@ public:
   void on_leaving(time_point now, duration grace);
   /// The instances are killed after `left` unless the lease is renewed. If the voters stop along
   /// with this node, that comes long before the end of its grace period. So a host that leaves
-  /// treats the last third of its lease like that of a grace period. Call it before each `tick`.
+  /// hands over all singletons in the last third of its lease. One with work left gets its exit
+  /// message only in the last tenth, because the voters may come back. Call it before each `tick`.
   void on_lease(time_point now, duration left);
 
   // -- from instances -----------------------------------------------------------------------------
@@ -248,9 +249,6 @@ private:
     /// A passage may close only at `exit_at`, so peers get a little longer.
     time_point let_go_by;
     time_point kill_at;
-    /// The last third of the lease begins then, unless it is renewed.
-    std::optional<time_point> lease_short_at{};
-    bool is_cut_short = false;
   };
 
   struct handle_request {
@@ -392,6 +390,10 @@ private:
   /// By the singleton's number. A request may come before the order to hand over.
   std::map<std::uint64_t, std::set<peer_id>> passage_requests_;
   std::optional<leave_times> leave_;
+  /// The times of the grace period, while a short lease has replaced them in `leave_`.
+  std::optional<leave_times> full_leave_;
+  /// The last third of the lease begins then, unless it is renewed.
+  std::optional<time_point> lease_short_at_;
   /// Requests for tokens above those of all start orders so far, and when they are denied.
   std::multimap<std::pair<term, token>, handle_request> early_;
   time_point early_until_;

@@ -34,24 +34,26 @@ void host::on_hand_over(time_point now, const registry::hand_over& order, const 
 }
 
 void host::on_leaving(time_point now, duration grace) {
-  if (!leave_ || now + grace < leave_->kill_at)
+  if (!leave_ || now + grace < leave_->kill_at) {
     leave_ = {now + grace * 2 / 3, now + grace * 3 / 4, now + grace * 4 / 5, now + grace};
+    full_leave_.reset();
+  }
 }
 
 void host::on_lease(time_point now, duration left) {
-  if (!leave_ || leave_->is_cut_short)
+  lease_short_at_.reset();
+  if (!leave_ || left <= duration::zero() || canary("LEAVE_IGNORES_LEASE"))
     return;
-  leave_->lease_short_at.reset();
-  if (left <= duration::zero() || now + left >= leave_->kill_at || canary("LEAVE_IGNORES_LEASE"))
-    return;
-  if (const auto spare = left - limits_.lease / 3; spare > duration::zero())
-    leave_->lease_short_at = now + spare;
-  else
-    leave_ = {.hand_over_all_at = now,
-              .exit_at = std::min(leave_->exit_at, now + left / 4),
-              .let_go_by = std::min(leave_->let_go_by, now + left * 2 / 5),
-              .kill_at = now + left,
-              .is_cut_short = true};
+  if (const auto spare = left - limits_.lease / 3; spare > duration::zero()) {
+    if (full_leave_)
+      leave_ = std::exchange(full_leave_, std::nullopt);
+    if (now + left < leave_->kill_at)
+      lease_short_at_ = now + spare;
+  } else if (!full_leave_ && now + left < leave_->kill_at) {
+    full_leave_ = leave_;
+    leave_ = {now, std::min(leave_->exit_at, now + left * 7 / 10),
+              std::min(leave_->let_go_by, now + left * 8 / 10), now + left};
+  }
 }
 
 void host::hand_over_all(time_point now) {
