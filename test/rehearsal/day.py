@@ -399,10 +399,14 @@ class Day:
                              for kind, cases in ledger.findings().items()}}
 
 
-if __name__ == "__main__":
+def main(kind: type[Day]) -> None:
     # Only the first process of a namespace takes all others along when it ends.
     if os.getpid() != 1:
-        sys.exit("day.py needs namespaces of its own: run rehearse.py")
+        sys.exit("a day needs namespaces of its own: run rehearse.py")
     for ending in (signal.SIGINT, signal.SIGTERM):
         signal.signal(ending, lambda number, _frame: os._exit(128 + number))
-    print(json.dumps(Day(Namespace(**json.loads(sys.argv[1]))).result()))
+    print(json.dumps(kind(Namespace(**json.loads(sys.argv[1]))).result()))
+
+
+if __name__ == "__main__":
+    main(Day)

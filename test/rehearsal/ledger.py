@@ -16,6 +16,7 @@ An entry is a line: MICROSECONDS PROCESS VERB SUBJECT DETAIL. The id of a messag
   losses N                  a node has counted N more messages as dropped or lost
   activated KEY ACTOR, stopped KEY ACTOR REASON   an instance starts and ends
   loaded KEY, saved KEY     an instance loads its state from outside, and saves it at its end
+  job ID                    the job that this message has asked for begins to run
   begin EVENT [PROCESS], end EVENT   the driver's events
   strike EVENT, struck EVENT         a reset or a crash happens between these two
   over day                  later messages need not arrive
@@ -131,6 +132,10 @@ class Ledger:
             case "saved":
                 if self._unsaved.get(subject) == process:
                     del self._unsaved[subject]
+            case "job":
+                self.progress[verb, subject] += 1
+                if self.progress[verb, subject] > 1:
+                    self.find("job_ran_twice", f"{subject} on {process}")
             case "begin":
                 self._event = subject
                 if subject in FAULTS:
@@ -225,7 +230,7 @@ class Ledger:
         if message.outcome:
             self.find("answered_twice", message.id)
             return
-        message.outcome, message.outcome_position = outcome, self.position
+        message.outcome, message.outcome_position, message.outcome_us = outcome, self.position, now_us
         self.under_way.pop(message.id, None)
         if message.receiver not in BULKY:
             # An event can hold up a request that was sent just before it.

@@ -237,6 +237,10 @@ class Judge(unittest.TestCase):
             day = f"{HOSTS}; h1: stopped near 1 {reason}; h4: activated near 1; h4: activated new 2"
             self.assertEqual(read(day.split(";")).moves_to["h4"], moves)
 
+    def test_a_job_runs_once(self) -> None:
+        self.check("h1: job a>b#1; h2: job a>b#2")
+        self.check("h1: job a>b#1; h2: job a>b#1", "job_ran_twice")
+
     def test_only_messages_before_the_end_must_arrive(self) -> None:
         self.check("over day; ask a>b#1; tell a>b#2")
         self.check("ask a>b#1; over day", "unanswered")

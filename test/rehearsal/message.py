@@ -28,6 +28,7 @@ class Message:
     # For a request: "answered", or the code and the text of its error.
     outcome: str = ""
     outcome_position: int = 0
+    outcome_us: int = 0
 
     @property
     def stream(self) -> str:

@@ -31,6 +31,8 @@ class Nodes:
         self.ledger_descriptor = ledger_descriptor
         self.running: dict[str, subprocess.Popen[bytes]] = {}
         self.peak_mib: dict[str, int] = {}
+        # For a node: variables that replace its usual ones.
+        self.settings: dict[str, dict[str, str]] = {}
         self.env = {name: value for name, value in os.environ.items() if not name.startswith("PAXTOR_")}
         self.env |= {"PAXTOR_VOTERS": ",".join(f"{name}={FAR}:{PORTS[name]}" for name in VOTERS),
                      "PAXTOR_INSECURE": "on", "PAXTOR_TTL": f"{options.ttl}s",
@@ -49,6 +51,7 @@ class Nodes:
         is_voter = name in VOTERS
         if is_voter and self.options.scale:
             env["PAXTOR_REBALANCE_AFTER"] = "2s"
+        env |= self.settings.get(name, {})
         command = [build["paxtor"], "node", "--data-dir", name, "--first-start"] if is_voter else [build["service"]]
         # The limit counts each thread's whole stack.
         limits = ["prlimit", f"--data={self.options.memory * MIB}:", f"--stack={MIB}", "--core=0"]

@@ -15,6 +15,7 @@ import tempfile
 from collections.abc import Callable, Collection
 from pathlib import Path
 
+from bad_day import TROUBLES
 from day import DEPLOYS, EVENTS, PARTS, SCALINGS
 from network import UNSHARE, why_unavailable
 from nodes import GATEWAYS, HOSTS, VOTERS
@@ -61,6 +62,9 @@ def parse_options() -> argparse.Namespace:
         "cluster balances itself")
     add("--events", metavar="LIST", type=some_of(EVENTS), default=",".join(EVENTS), help="the other events, or none")
     add("--without", metavar="LIST", type=some_of(PARTS), default="none", help=f"parts to omit: {', '.join(PARTS)}")
+    add("--bad-day", action="store_true", help="instead of deploys and events, overload one host and add more")
+    add("--troubles", metavar="LIST", type=some_of(TROUBLES), default=",".join(TROUBLES), help="what else happens on "
+        "a bad day, or none")
     add("--seed", metavar="N", type=int, default=1, help="decides the order of the events, and the calls")
     add("--load", metavar="N", type=within(1, 100), default=1, help="multiplies the rate of calls")
     add("--round-trip", metavar="MS", type=within(0, 1000), default=40, help="between any two processes")
@@ -75,6 +79,8 @@ def parse_options() -> argparse.Namespace:
     options = parser.parse_args()
     if not options.deploy_by:
         parser.error("for a day without deploys, use --deploys 0")
+    if options.bad_day and options.mix:
+        parser.error("a bad day has one build: leave out --mix")
     return options
 
 
@@ -83,8 +89,9 @@ def play(options: argparse.Namespace, build: dict[str, str]) -> dict:
     folder = tempfile.mkdtemp(prefix="paxtor-rehearsal-")
     if not options.json:
         print(f"{name}, at a round trip of {options.round_trip} ms, in {folder}", file=sys.stderr)
-    day = subprocess.run([*UNSHARE, sys.executable, "-B", Path(__file__).resolve().with_name("day.py"),
-                          json.dumps(vars(options) | {"build": build})], cwd=folder, stdout=subprocess.PIPE)
+    script = Path(__file__).resolve().with_name("bad_day.py" if options.bad_day else "day.py")
+    day = subprocess.run([*UNSHARE, sys.executable, "-B", script, json.dumps(vars(options) | {"build": build})],
+                         cwd=folder, stdout=subprocess.PIPE)
     if day.returncode != 0:
         print(f"error: the day could not be played: see the logs in {folder}", file=sys.stderr)
         sys.exit(CANNOT_PLAY)
@@ -102,6 +109,11 @@ def column(result: dict) -> dict[str, object]:
         rows[field.replace("_", " ")] = result[field]
     for event in ("calm", *DEPLOYS, *SCALINGS, *EVENTS):
         rows[f"longest wait, {event} (ms)"] = result["longest_wait_ms"].get(event, "-")
+    if "kills" in result:
+        rows["kills"] = result["kills"]
+        for second, percent in result["percent_in_time"].items():
+            rows[f"in time, from {second} s (%)"] = percent
+        rows["recovered at (s)"] = "never" if result["recovered_at"] is None else result["recovered_at"]
     for role, names in (("host", HOSTS), ("gateway", GATEWAYS), ("voter", VOTERS)):
         rows[f"peak memory, {role} (MiB)"] = max(result["peak_memory_mib"].get(name, 0) for name in names)
     rows["on the links (MB)"] = round(result["link_bytes"] / 1e6)

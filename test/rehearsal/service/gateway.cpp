@@ -105,8 +105,8 @@ public:
   }
 
 private:
-  /// An order is "seed N", "cache MIB", "ACTION", or "ACTION MS". The last repeats about every MS
-  /// milliseconds.
+  /// An order is "seed N", "cache MIB", "order KEY", "job KEY", "ACTION", or "ACTION MS". The last
+  /// repeats about every MS milliseconds.
   void obey(const std::string& order) {
     std::string action;
     int number = 0;
@@ -117,6 +117,10 @@ private:
       cache_ = std::make_unique<std::string>(static_cast<std::size_t>(number) << 20U, 'c');
       return record("done", action);
     }
+    if (action == "order")
+      return out_.ask("order." + std::to_string(number), {});
+    if (action == "job")
+      return out_.tell("order." + std::to_string(number));
     if (number == 0 || !is_behind())
       actions_.at(action)();
     if (number > 0)
@@ -253,6 +257,11 @@ private:
     {"end_flood", [this] { ends_flood_ = true; }},
     {"index_slowly", [] { indexes_slowly = true; }},
     {"index_quickly", [] { indexes_slowly = false; }},
+    {"end_jobs",
+     [] {
+       jobs_may_end = true;
+       jobs_may_end.notify_all();
+     }},
   };
   const std::string node_ = paxtor::cluster::of(system()).node_name();
   outbox out_{this};

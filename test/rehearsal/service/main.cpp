@@ -32,6 +32,8 @@ struct service_config : caf::actor_system_config {
     paxtor::load(*this);
     if (std::getenv("REHEARSAL_HOST") != nullptr)
       add_singleton_types(*this);
+    if (std::getenv("REHEARSAL_UNRELATED") != nullptr)
+      add_unrelated_type(*this);
   }
 };
 

@@ -41,10 +41,16 @@ inline constexpr std::chrono::milliseconds indexing_time{20};
 /// After the flood, the indexer skips its work, so that the day can go on.
 inline std::atomic<bool> indexes_slowly = false;
 
+/// The jobs of a bad day run until the driver sets this.
+inline std::atomic<bool> jobs_may_end = false;
+
 /// Subscribes `self` to the bulletin, and returns its handlers. Before 0.7.0 it hears nothing.
 caf::behavior watcher(caf::event_based_actor* self, const std::string& name);
 
 void add_singleton_types(caf::actor_system_config& config);
+
+/// For a program that shares only the cluster with the service.
+void add_unrelated_type(caf::actor_system_config& config);
 
 /// Its messages are the driver's orders, as strings.
 [[nodiscard]] caf::actor spawn_gateway(caf::actor_system& system);

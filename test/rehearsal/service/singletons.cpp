@@ -23,6 +23,9 @@ constexpr std::chrono::seconds long_poll_time{2};
 constexpr std::chrono::milliseconds news_interval{250};
 constexpr std::chrono::seconds compaction_time{3};
 constexpr int worker_count = 3;
+/// With three threads, a host can serve 30 requests a second. bad_day.py counts on that.
+constexpr std::chrono::milliseconds order_time{100};
+constexpr std::size_t order_job_threads = 64;
 
 /// Stands for a database or a queue outside the cluster. It answers one request, late.
 caf::behavior outside_service(caf::event_based_actor* self, std::chrono::milliseconds delay) {
@@ -130,6 +133,30 @@ caf::behavior account(durable_counter* self) {
 
 caf::behavior journal(durable_counter* self) {
   return {[self](caf::put_atom, const std::string& id) { count_message(self, id); }};
+}
+
+caf::expected<int> long_job(const paxtor::once& /*once*/, const std::string& id) {
+  record("job", id);
+  jobs_may_end.wait(false);
+  return 0;
+}
+
+/// A request only reads, but occupies one of the host's threads. A one-way message starts a job.
+caf::behavior slow_order(durable_counter* self) {
+  self->on_answer(
+    "long_job", [](int) { record("done", "job"); },
+    [](const caf::error& error) { record("finding", "job_failed", paxtor::describe(error)); });
+  return {
+    [](caf::get_atom, const std::string& id) {
+      record("handled", id);
+      std::this_thread::sleep_for(order_time);
+      return id;
+    },
+    [self](caf::put_atom, const std::string& id) {
+      record("handled", id);
+      self->run_job("long_job", id);
+    },
+  };
 }
 
 caf::behavior row_writer(caf::event_based_actor* self, const caf::actor& target) {
@@ -367,6 +394,9 @@ void add_singleton_types(caf::actor_system_config& config) {
     config, "account", &tracked<account, durable_counter>,
     {.calls = {{"pay", paxtor::json_call<std::string(caf::get_atom, std::string)>}},
      .transactional = true});
+  paxtor::add_durable_type(
+    config, "order", &tracked<slow_order, durable_counter>,
+    {.jobs = {{"long_job", long_job}}, .job_threads = order_job_threads, .transactional = true});
 #if HAS_RELEASE_0_7
   for (const auto& [name, function] : types)
     paxtor::add_actor_type(config, name, function, options_of(name));
@@ -377,6 +407,10 @@ void add_singleton_types(caf::actor_system_config& config) {
     paxtor::add_actor_type(config, name, function);
   paxtor::add_actor_type(config, "poller", &tracked<poller>);
 #endif
+}
+
+void add_unrelated_type(caf::actor_system_config& config) {
+  paxtor::add_actor_type(config, "unrelated", &tracked<quiet>);
 }
 
 } // namespace rehearsal
