@@ -112,9 +112,12 @@ struct start_singleton {
   std::uint64_t bytes_to_fetch = 0;
   /// C19: nothing but its wake time wants it. Nodes of 0.4.0 neither set nor read this.
   bool is_woken = false;
+  /// R22: it ran well on another host, and can return there. So its start counts only once its
+  /// actor function has returned. Hosts before 0.9.0 skip this field.
+  bool can_return = false;
   void fields(auto& archive) {
     archive(name, grant, spec, unless_default{state}, unless_default{bytes_to_fetch},
-            unless_default{is_woken});
+            unless_default{is_woken}, unless_default{can_return});
   }
 };
 

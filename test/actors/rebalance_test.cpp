@@ -1,6 +1,7 @@
 // The option rebalance_after on real nodes. test/unit/balance_test.cpp has its rules.
 
 #include <algorithm>
+#include <stdexcept>
 #include <string>
 
 #include <paxtor/durable.hpp>
@@ -25,6 +26,8 @@ caf::expected<int> run_job(const paxtor::once&, int number) {
 }
 
 caf::behavior with_jobs(paxtor::durable<int>* self) {
+  if (paxtor::cluster::of(self->system()).node_name() == "broken")
+    throw std::runtime_error{"no password"};
   self->on_answer(
     "step", [](int) {}, [](const caf::error&) {});
   return puppet(self);
@@ -161,6 +164,17 @@ TEST_CASE_FIXTURE(scale_out, "R22: a host gets no moves if its address does not 
   CHECK(stage::context_of(handle).token() == first.token());
   add_host();
   CHECK(comes_to_move());
+}
+
+TEST_CASE_FIXTURE(scale_out, "R22: a singleton returns if its function throws on the new host") {
+  add_host("broken");
+  REQUIRE(comes_to_say("node broken gets no moves for a while"));
+  REQUIRE(comes_to_say("no password"));
+  std::string node;
+  REQUIRE(ask(handle, [&](self_ptr self) {
+            node = paxtor::cluster::of(self->system()).node_name();
+          }).ok());
+  CHECK(node == "a");
 }
 
 } // namespace rebalance_test

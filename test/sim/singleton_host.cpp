@@ -350,7 +350,12 @@ void singleton_host::spawn(const registry::start_singleton& order) {
     home_.later(random_.chance(50) ? 0us : draw_around(random_, all_.how.hold),
                 [this, id] { use([&](time_point now) { host_.on_retire(now, id); }); });
   checker_.spawned(node_.now(), name, grant, id, times->second);
-  use([&, chosen = times->second](auto now) { host_.on_spawned(now, name, grant, id, chosen); });
+  use([&, chosen = times->second](auto now) {
+    host_.on_spawned(now, name, grant, id, chosen, is_first && order.can_return);
+  });
+  if (is_first && order.can_return)
+    home_.later(draw_around(random_, 2ms),
+                [this, id] { use([&](time_point now) { host_.on_initialized(now, id); }); });
 }
 
 void singleton_host::crash_process(local_actor_id id) {

@@ -1110,6 +1110,36 @@ TEST_CASE_FIXTURE(offered, "offer: a late answer counts for nothing, and its nod
   take_one<out::check_requests>();
 }
 
+TEST_CASE_FIXTURE(fixture, "offer: a moved singleton has started when its function has returned") {
+  registry::start_singleton moved{name, grant, {}};
+  moved.spec.restart = registry::restart_policy::on_failure;
+  moved.can_return = true;
+  host.on_start(moved);
+  host.on_spawned(now, name, grant, first, {}, true);
+  host.on_start(moved);
+  REQUIRE(take<out::started>().empty());
+  std::size_t starts = 1;
+  SUBCASE("it returns") {
+    host.on_initialized(now, first);
+  }
+  SUBCASE("it quits") {
+    host.on_exited(now, first, false, "end");
+    take_one<out::ended>();
+  }
+  SUBCASE("the session ends first, and the agent must stop it") {
+    host.on_session_over();
+    host.on_stop(now, first, stop_reason::lease_lost, "fenced");
+    take_one<out::kill>();
+  }
+  SUBCASE("it throws") {
+    host.on_exited(now, first, true, "no password");
+    CHECK(take_one<out::start_failed>().reason == "no password");
+    CHECK(host.empty());
+    starts = 0;
+  }
+  CHECK(take<out::started>().size() == starts);
+}
+
 TEST_CASE_FIXTURE(offered, "offer: its check does not count for the next hand-over") {
   let_go();
   const auto old = take_one<out::check_requests>();

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "libpaxtor/base/check.hpp"
+#include "libpaxtor/registry/level.hpp"
 
 namespace paxtor::registry {
 
@@ -183,8 +184,11 @@ void names::start(index at, name_it entry, lifecycle::starting state, effect_lis
   record.reported = {};
   if (record.pinned_to != record.host())
     record.pinned_to = {};
-  out.add(record.host(),
-          start_singleton{entry->first, record.grant, record.spec, {}, 0, record.is_only_woken()});
+  start_singleton order{entry->first, record.grant, record.spec, {}, 0, record.is_only_woken()};
+  const auto* origin = sessions_.find_open(record.origin());
+  order.can_return = origin != nullptr && !origin->drained && origin->id != record.host()
+                     && sessions_.level() >= offer_level;
+  out.add(record.host(), std::move(order));
 }
 
 void names::run(index at, name_it entry, local_actor_id actor, effect_list& out) {

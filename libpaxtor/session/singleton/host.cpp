@@ -43,7 +43,18 @@ void host::on_session_over() {
     hosted.is_orphan = hosted.is_orphan || !hosted.first_instance.valid();
     if (hosted.is_orphan)
       deny_waiting(hosted);
+    report_start(hosted); // F1: the agent stops only what it knows.
   }
+}
+
+void host::report_start(singleton& hosted) {
+  if (hosted.first_instance.valid() || !hosted.instance.valid())
+    return;
+  const auto& order = hosted.order;
+  hosted.first_instance = hosted.instance;
+  by_first_instance_.emplace(hosted.instance, hosted.number);
+  output_.emplace_back(host_output::started{order.name, order.grant, hosted.instance,
+                                            order.spec.type, !hosted.waiting.empty()});
 }
 
 void host::start_instance(singleton& hosted) {
@@ -88,11 +99,8 @@ void host::on_spawned(time_point now, const term& name, token grant, local_actor
   if (hosted.first_instance.valid()) {
     output_.emplace_back(host_output::restarted{name, grant, hosted.failures, hosted.last_failure,
                                                 hosted.pause, instance});
-  } else {
-    hosted.first_instance = instance;
-    by_first_instance_.emplace(instance, hosted.number);
-    output_.emplace_back(
-      host_output::started{name, grant, instance, hosted.order.spec.type, !hosted.waiting.empty()});
+  } else if (!hosted.order.can_return || hosted.state == phase::running || hosted.is_orphan) {
+    report_start(hosted);
   }
   if (hosted.stopped)
     output_.emplace_back(host_output::kill{name, instance, hosted.reason});
@@ -110,6 +118,7 @@ void host::on_initialized(time_point now, local_actor_id instance) {
   if (hosted == nullptr || hosted->state != phase::initializing)
     return;
   hosted->state = phase::running;
+  report_start(*hosted);
   if (!hosted->stopped && hosted->step == hand_over_step::none)
     answer_waiting(now, *hosted);
 }
@@ -131,6 +140,8 @@ void host::on_exited(time_point now, local_actor_id instance, bool failed,
   auto* hosted = find(instance);
   if (hosted == nullptr)
     return;
+  if (!failed)
+    report_start(*hosted); // Otherwise one that `can_return` has failed to start.
   by_instance_.erase(instance);
   hosted->instance = {};
   // An instance that has run for as long as the longest pause has recovered.

@@ -330,6 +330,8 @@ private:
 
   /// Begins to make the singleton's next instance.
   void start_instance(singleton& hosted);
+  /// Tells the agent of the first instance, unless it knows already or there is none.
+  void report_start(singleton& hosted);
   /// Empty unless a hand-over has lost something.
   [[nodiscard]] static std::string describe_loss(const singleton& hosted, const lost_work& lost);
   /// Every failure passes here. Either the singleton backs off, or it ends.
