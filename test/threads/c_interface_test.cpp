@@ -160,6 +160,19 @@ TEST_CASE("c: a descriptor is readable while there is news, and a withdrawn requ
   CHECK(entries_of("/proc/self/fd").size() <= before.size());
 }
 
+TEST_CASE("c: a descriptor that is first opened after the news is readable") {
+  const node member{alone()};
+  const auto lock = acquire(member, "k");
+  paxtor_handle refused = 0;
+  REQUIRE(paxtor_request(member.native_handle(), "k", 1, nullptr, &refused) == PAXTOR_OK);
+  CHECK(paxtor_wait(refused, patience_ms) == PAXTOR_TIMED_OUT);
+  const int descriptor = descriptor_of(refused);
+  CHECK(is_readable(descriptor));
+  ::close(descriptor);
+  for (const auto handle : {refused, lock})
+    paxtor_release(handle);
+}
+
 TEST_CASE("c: several keys, semaphores, readers and JSON keys") {
   const node member{alone()};
   const auto other = acquire(member, "a", [] {
@@ -460,6 +473,12 @@ TEST_CASE("c: a child of fork holds nothing, is told so, and frees nothing") {
   }));
   CHECK(paxtor_check(lock) == PAXTOR_OK);
   CHECK(try_once(member, "k") == PAXTOR_BUSY);
+  // The node runs on until its last lock is released.
+  member.leave();
+  CHECK(holds_in_child([] {
+    paxtor_handle result = 0;
+    return paxtor_join(nullptr, &result) == PAXTOR_FORKED;
+  }));
   paxtor_release(lock);
 }
 

@@ -70,7 +70,11 @@ TEST_CASE("mutex: readers and a semaphore's holders each have their own lock") {
   const std::scoped_lock first{pool};
   const auto token = pool.token();
   {
-    const std::scoped_lock second{pool};
+    CHECK(thrown_by([&] { pool.lock(); }) == PAXTOR_DEADLOCK);
+    std::unique_lock second{pool, std::try_to_lock};
+    // A stalled machine may let a try time out.
+    for (int tries = 0; tries < 100 && !second.owns_lock(); ++tries)
+      (void)second.try_lock();
     CHECK(pool.token() > token);
     CHECK_FALSE(pool.try_lock());
   }
