@@ -4,6 +4,10 @@
 /// Cluster-wide locks for ordinary threads. This header needs only <paxtor/paxtor.h>, and neither
 /// CAF nor JSON: link `paxtor::mutex`. The manual's page is "Locks without actors".
 
+#if __cplusplus < 202002L
+#error "<paxtor/mutex.hpp> needs C++20: compile with -std=c++20, or use <paxtor/paxtor.h>"
+#endif
+
 #include <chrono>
 #include <cstdint>
 #include <list>

@@ -15,13 +15,16 @@ import ctypes
 import json
 import math
 import os
+import select
+import selectors
 import sys
 import threading
 import time
+import types
 import warnings
 import weakref
 from collections.abc import Callable, Mapping, Sequence
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple, NoReturn, TypeAlias
 
 from . import _c
 
@@ -107,7 +110,7 @@ def _text(text: str) -> bytes:
 
 def _key(key: Key) -> bytes:
     try:
-        return json.dumps(key, allow_nan=False).encode()
+        return json.dumps(key, allow_nan=False, sort_keys=True).encode()
     except (TypeError, ValueError) as problem:
         raise Invalid(f"a key must be a JSON value: {problem}") from None
 
@@ -119,12 +122,22 @@ def _milliseconds(seconds: float | None) -> int:
     return _c.FOREVER if seconds is None or seconds > _LONGEST_TIME else math.ceil(max(seconds, 0) * 1000)
 
 
-def _wait(is_done: Callable[[int], bool], timeout: float | None) -> bool:
+def _wait(handle: ctypes.c_uint64, is_done: Callable[[int], bool], timeout: float | None) -> bool:
     """Calls `is_done` with times in milliseconds, until it returns True or the timeout has passed."""
     left = _milliseconds(timeout)
+    deadline = math.inf if left == _c.FOREVER else time.monotonic() + left / 1000
+    # gevent has replaced it. A wait in the library would stop all greenlets, and the holder among them.
+    if not isinstance(select.select, types.BuiltinFunctionType):
+        while not is_done(0):
+            if (remaining := deadline - time.monotonic()) <= 0:
+                return False
+            with (contextlib.suppress(Invalid),  # Another thread has just released it.
+                  open(_open_descriptor(handle), "rb", 0) as descriptor, selectors.DefaultSelector() as selector):
+                selector.register(descriptor, selectors.EVENT_READ)
+                selector.select(min(remaining, 3600))
+        return True
     if threading.current_thread() is not threading.main_thread():
         return is_done(left)
-    deadline = math.inf if left == _c.FOREVER else time.monotonic() + left / 1000
     while (remaining := (deadline - time.monotonic()) * 1000) > _SIGNAL_INTERVAL_MS:
         if is_done(_SIGNAL_INTERVAL_MS):
             return True
@@ -175,13 +188,22 @@ class _Descriptor:
             os.close(self._opened.pop())
 
 
-class Held:
+class _OfThisProcess:
+    """A handle is a number, which in another process would name another lock."""
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError(f"cannot pickle or copy a paxtor.{type(self).__name__}: pass the key or the token, and call "
+                        "paxtor.join() in each process")
+
+
+class Held(_OfThisProcess):
     """A granted lock. Any thread may use it and release it."""
 
     token: int
     """The fencing token: larger than that of every earlier holder."""
     slots: tuple[int, ...]
     """For each key, a number below `holders` that no other holder has."""
+    _is_released = True  # For __del__, if __init__ was interrupted.
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -189,9 +211,10 @@ class Held:
         self._descriptor = _Descriptor()
         self._is_released = False
 
-    def __del__(self) -> None:
+    # At shutdown, the module's names may be gone.
+    def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
         # The program may still work under the lock, so a release here could make two holders.
-        if not self._is_released and not sys.is_finalizing() and _c.library().paxtor_check(self._handle) != _c.FORKED:
+        if not is_finalizing() and self._needs_release():
             warnings.warn("a paxtor lock was dropped without release(), and stays held until the process ends",
                           RuntimeWarning, stacklevel=2)
 
@@ -213,7 +236,7 @@ class Held:
 
     def wait_lost(self, timeout: float | None = None) -> bool:
         """Waits until it is no longer valid. Returns False if the timeout passes first."""
-        return _wait(lambda ms: bool(_c.library().paxtor_wait_lost(self._handle, ms) != _c.OK), timeout)
+        return _wait(self._handle, lambda ms: bool(_c.library().paxtor_wait_lost(self._handle, ms) != _c.OK), timeout)
 
     async def lost(self) -> None:
         """Waits until it is no longer valid."""
@@ -230,6 +253,9 @@ class Held:
         if (status := self._release()) != _c.FORKED:
             _checked(status)
 
+    def _needs_release(self) -> bool:
+        return not self._is_released and _c.library().paxtor_check(self._handle) not in (_c.FORKED, _c.INVALID)
+
     def _release(self) -> int:
         status: int = _c.library().paxtor_release(self._handle)
         self._is_released = True
@@ -245,15 +271,19 @@ class Held:
         self.token, self.slots = grant.token, tuple(slots)
 
 
-class Lock:
-    """What `Cluster.lock` returns. Threads and tasks may share it: each `with` or `acquire` is a request of its own."""
+class Lock(_OfThisProcess):
+    """What `Cluster.lock` returns. Each `with` or `acquire` is a request of its own.
+
+    Threads and tasks may share it. But with `holders` above 1, it serves only one `with` block.
+    """
 
     def __init__(self, cluster: Cluster, keys: list[bytes], timeout_ms: int, options: _c.LockOptions) -> None:
         self._cluster = cluster
         self._keys = keys
         self._timeout_ms = timeout_ms
         self._options = options
-        self._entered: list[tuple[int, Held]] = []
+        # Python does not tell __exit__ which block ends, so only one may be open. A dict, because setdefault is atomic.
+        self._block: dict[str, Held] = {}
 
     def acquire(self) -> Held:
         """Waits for the lock. You release the result, on any thread."""
@@ -264,59 +294,81 @@ class Lock:
         return await self._acquire_async(0)
 
     def __enter__(self) -> Held:
-        return self._enter(threading.get_ident(), self._acquire(threading.get_ident()))
+        return self._acquire(threading.get_ident())
 
     def __exit__(self, *exception: object) -> None:
-        self._exit(threading.get_ident())
+        held = self._block["open"]
+        try:
+            self._end(held)
+        except BaseException:  # Such as KeyboardInterrupt.
+            self._end(held)
+            raise
 
     async def __aenter__(self) -> Held:
-        return self._enter(_current_task(), await self._acquire_async(_current_task()))
+        return await self._acquire_async(_current_task())
 
     async def __aexit__(self, *exception: object) -> None:
-        self._exit(_current_task())
-
-    def _enter(self, caller: int, held: Held) -> Held:
-        self._entered.append((caller, held))
-        return held
-
-    def _exit(self, caller: int) -> None:
-        entered = self._entered.copy()
-        own = [entry for entry in entered if entry[0] == caller]
-        # A generator may end its block on another thread.
-        if not own and len(entered) != 1:
-            raise Invalid("this thread or task has not entered the lock")
-        entry = (own or entered)[-1]
-        entry[1]._release()
-        self._entered.remove(entry)
-
-    def _request(self, held: Held, caller: int) -> None:
-        options = _c.LockOptions.from_buffer_copy(self._options)
-        options.caller = caller
-        node = self._cluster._handle
-        _checked(_c.library().paxtor_request(node, self._keys[0], self._timeout_ms, options, held._handle))
+        self.__exit__()
 
     def _acquire(self, caller: int) -> Held:
+        """`caller` is the thread or task of a block, or 0 without a block."""
         held = Held(self._cluster)
         try:
-            self._request(held, caller)
-            _wait(lambda ms: _checked(_c.library().paxtor_wait(held._handle, ms)), None)
-            held._read_grant(len(self._keys))
-            return held
+            self._request(held, caller, is_async=False)
+            _wait(held._handle, lambda ms: _checked(_c.library().paxtor_wait(held._handle, ms)), None)
+            return self._begin(held, caller)
         except BaseException:
-            held._release()
+            self._end(held)
             raise
 
     async def _acquire_async(self, caller: int) -> Held:
         held = Held(self._cluster)
         try:
-            self._request(held, caller)
+            self._request(held, caller, is_async=True)
             while not _checked(_c.library().paxtor_wait(held._handle, 0)):
                 await _readable(held._handle)
-            held._read_grant(len(self._keys))
-            return held
+            return self._begin(held, caller)
         except BaseException:
-            held._release()
+            self._end(held)
             raise
+
+    def _request(self, held: Held, caller: int, is_async: bool) -> None:
+        if caller:
+            self._refuse_mixed_blocks(held, is_async)
+        options = _c.LockOptions.from_buffer_copy(self._options)
+        options.caller = caller
+        node = self._cluster._handle
+        _checked(_c.library().paxtor_request(node, self._keys[0], self._timeout_ms, options, held._handle))
+
+    def _refuse_mixed_blocks(self, held: Held, is_async: bool) -> None:
+        """The library takes a thread and its tasks for different callers, although they can wait for each other."""
+        blocks = self._cluster._blocks.by_is_async
+        for other, keys in blocks[not is_async].items():
+            if self._timeout_ms != 0 and not keys.isdisjoint(self._keys) and other._needs_release():
+                raise Deadlock("this thread uses both `with` and `async with` for one key, and could wait for itself: "
+                               "end the other block first")
+        blocks[is_async][held] = set(self._keys)
+
+    def _begin(self, held: Held, caller: int) -> Held:
+        held._read_grant(len(self._keys))
+        if caller and self._block.setdefault("open", held) is not held:
+            raise Invalid("another `with` block has used this Lock: call cluster.lock(...) for each block")
+        return held
+
+    def _end(self, held: Held) -> None:
+        """May be repeated."""
+        # A Lock of several holders stays used, so that sharing it fails at once, and not only under load.
+        if self._options.holders == 1 and self._block.get("open") is held:
+            del self._block["open"]
+        held._release()
+
+
+class _ThreadBlocks(threading.local):
+    """The keys of one thread's `with` blocks, and those of its `async with` blocks."""
+
+    def __init__(self) -> None:
+        self.by_is_async: list[weakref.WeakKeyDictionary[Held, set[bytes]]] = [
+            weakref.WeakKeyDictionary(), weakref.WeakKeyDictionary()]
 
 
 class Holder(NamedTuple):
@@ -333,7 +385,7 @@ class Report(NamedTuple):
     """The oldest first."""
 
 
-class Observer:
+class Observer(_OfThisProcess):
     """Yields a Report now, and one after each change, with `for` or `async for`. One thread or task reads it."""
 
     def __init__(self, cluster: Cluster, key: Key) -> None:
@@ -346,7 +398,7 @@ class Observer:
 
     def next(self, timeout: float | None = None) -> Report | None:
         """Returns a report that it has not returned yet, or None after the timeout."""
-        if not _wait(lambda ms: _checked(_c.library().paxtor_wait(self._handle, ms)), timeout):
+        if not _wait(self._handle, lambda ms: _checked(_c.library().paxtor_wait(self._handle, ms)), timeout):
             return None
         read = _c.Holder(ctypes.sizeof(_c.Holder))
         holders: list[Holder] = []
@@ -396,11 +448,12 @@ class Observer:
         descriptor.close()
 
 
-class Cluster:
+class Cluster(_OfThisProcess):
     """This process's node, from `join`. All threads share one. It leaves when nothing refers to it any more."""
 
     def __init__(self) -> None:
         self._handle = ctypes.c_uint64()
+        self._blocks = _ThreadBlocks()
         self._leave = weakref.finalize(self, _c.library().paxtor_leave, self._handle)
         # Daemon threads may still wait for locks. The guardian reports the end of the process.
         self._leave.atexit = False
@@ -417,6 +470,8 @@ class Cluster:
         """
         if not 1 <= holders <= SHARED:
             raise Invalid(f"holders is {holders}: use 1 to {SHARED}")
+        if timeout is not None and timeout < 0:
+            raise Invalid("timeout is negative: use None to wait forever, or 0 not to wait")
         if lock_delay < 0:
             raise Invalid("lock_delay is negative: use 0 to 10 minutes")
         keys = [_key(one) for one in (key, *more_keys)]
@@ -439,13 +494,14 @@ class Cluster:
         self.leave()
 
 
-def join(**options: str | int | bool | Sequence[str] | os.PathLike[str]) -> Cluster:
+def join(**options: str | int | bool | Sequence[str] | os.PathLike[str] | None) -> Cluster:
     """Starts a node in this process, and waits until it has joined the cluster.
 
-    It takes the node options, such as `ttl="5s"` or `alone=True`. Variables such as PAXTOR_VOTERS set the others.
+    It takes the node options, such as `ttl="5s"` or `alone=True`. Variables such as PAXTOR_VOTERS set the others,
+    and those that are None.
     """
     texts = [_text(f"{name}={os.fspath(value) if isinstance(value, (str, os.PathLike)) else json.dumps(value)}")
-             for name, value in options.items()]
+             for name, value in options.items() if value is not None]
     cluster = Cluster()
     problems: list[Error] = []
 

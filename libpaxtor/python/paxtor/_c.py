@@ -10,7 +10,7 @@ from ctypes import POINTER, c_char, c_char_p, c_int, c_int64, c_uint32, c_uint64
 from pathlib import Path
 
 SONAME = "libpaxtor_c.so.1"
-OK, PENDING, FORKED = 0, 1, 7
+OK, PENDING, FORKED, INVALID = 0, 1, 7, 8
 FOREVER = -1
 STRICT, JSON_KEYS = 1, 2
 

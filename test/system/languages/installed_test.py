@@ -37,6 +37,8 @@ def cmake(prefix, compiler):
     run("cmake", "--build", "mutex/build")
     headers = run("ninja", "-C", "mutex/build", "-t", "deps")
     assert "paxtor/mutex.hpp" in headers and not re.search("/(caf|nlohmann)/", headers), headers
+    older = [compiler, "-std=c++17", "-E", f"-I{prefix}/include", prefix / "include/paxtor/mutex.hpp"]
+    assert "needs C++20" in subprocess.run(older, capture_output=True, text=True).stderr
     with Child("mutex/build/user", "here", env=os.environ | {"PAXTOR_ALONE": "on"}) as user:
         while "here leads" not in (line := user.line()):
             assert line, "the example has ended"

@@ -1,10 +1,14 @@
 """Tests the Python package. Usage: python_test.py PAXTOR LIBRARY [CLASS...]"""
 
 import asyncio
+import copy
 import ctypes
 import gc
+import importlib.util
+import itertools
 import math
 import os
+import pickle
 import select
 import signal
 import subprocess
@@ -15,6 +19,7 @@ import unittest
 import warnings
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from unittest import mock
 
 from harness import PATIENCE, ROOT, Child, Voter, await_waiter, eventually, use_build
 
@@ -24,6 +29,24 @@ import paxtor  # noqa: E402
 
 def script(text):
     return Child(sys.executable, "-u", "-c", "import asyncio, os, sys, threading, paxtor\n" + textwrap.dedent(text))
+
+
+def block(lock):
+    """A block that any thread can begin and end, as in a web framework."""
+    with lock as held:
+        yield held
+
+
+def interrupt_at(step):
+    """A profiler that raises as a signal handler would: at the start of a function, or after a built-in one."""
+    steps = itertools.count()
+
+    def profile(frame, event, _):
+        is_point = event == "c_return" or event == "call" and frame.f_code.co_name not in ("__exit__", "__del__")
+        if is_point and frame.f_globals is vars(paxtor) and next(steps) == step:
+            raise KeyboardInterrupt
+
+    return profile
 
 
 def descriptors():
@@ -76,9 +99,12 @@ class Locks(WithVoter):
             self.assertTrue(1 < held.time_left <= 60)
             self.assertFalse(held.wait_lost(0.06))
             self.assertEqual(select.select([held, held], [], [], 0)[0], [])
-            self.assertRaises((paxtor.Busy, paxtor.TimedOut), cluster.lock("k", timeout=-1).acquire)
+            descriptor = held.fileno()
+            self.assertRaises((paxtor.Busy, paxtor.TimedOut), cluster.lock("k", timeout=0).acquire)
+            self.assertRaises(paxtor.TimedOut, cluster.lock("k", timeout=0.0001).acquire)
             self.assert_taken(cluster, "k")
             raise KeyError
+        self.assertRaises(OSError, os.fstat, descriptor)
         self.assertEqual((held.valid, held.time_left, held.wait_lost()), (False, 0, True))
         self.assertRaises(paxtor.Invalid, held.check)
         self.assertRaises(paxtor.Invalid, held.release)
@@ -102,18 +128,105 @@ class Locks(WithVoter):
             self.assertEqual((first.slots, second.slots), ((0,), (0, 1)))
             self.assertRaises(paxtor.TimedOut, cluster.lock("a", holders=2, timeout=0.05).acquire)
             second.release()
-        reading = cluster.lock("r", holders=paxtor.SHARED, timeout=0)
-        with reading as outer:
+        with cluster.lock("r", holders=paxtor.SHARED) as outer:
             self.assertRaises(paxtor.Deadlock, cluster.lock("r", holders=paxtor.SHARED).__enter__)
-            with reading as inner:
+            with cluster.lock("r", holders=paxtor.SHARED, timeout=0) as inner:
                 self.assert_taken(cluster, "r")
             self.assertEqual((outer.valid, inner.valid), (True, False))
+
+    def test_a_block_ends_its_own_hold_on_any_thread(self):
+        cluster = self.join()
+        with ThreadPoolExecutor(1) as pool:
+            for holders in (2, paxtor.SHARED):
+                shared = cluster.lock(holders, holders=holders)
+                first, second = block(shared), block(cluster.lock(holders, holders=holders))
+                held = [next(first)]
+                self.assertRaisesRegex(paxtor.Invalid, "for each block", pool.submit(next, block(shared)).result)
+                held.append(pool.submit(next, second).result())
+                pool.submit(first.close).result()
+                self.assertEqual([one.valid for one in held], [False, True])
+                second.close()
+                self.assertRaises(paxtor.Invalid, next, block(shared))
+                self.assert_free(cluster, holders)
+            shared = cluster.lock("k")
+            with shared as early:
+                early.release()
+                self.assertRaises(paxtor.Invalid, pool.submit(next, block(shared)).result)
+            with shared as held:
+                self.assertTrue(held.valid)
+
+    def test_an_interrupt_leaks_no_lock(self):
+        lock = self.join().lock("k", timeout=30)
+        with mock.patch("sys.unraisablehook") as unraisable, warnings.catch_warnings(record=True) as warned:
+            for step in itertools.count():
+                try:
+                    sys.setprofile(interrupt_at(step))
+                    with lock:
+                        pass
+                    break
+                except KeyboardInterrupt:
+                    pass
+                finally:
+                    sys.setprofile(None)
+        self.assertEqual([str(warning.message) for warning in warned], [])
+        self.assertLessEqual({call.args[0].exc_type for call in unraisable.call_args_list}, {KeyboardInterrupt})
+        lock.acquire().release()
+
+    def test_a_block_that_never_ends_warns(self):
+        with self.assertWarnsRegex(RuntimeWarning, "stays held"):
+            self.join().lock("k", strict=True).__enter__()
+
+    def test_nothing_is_pickled_or_copied(self):
+        cluster = self.join()
+        with cluster.lock("k") as held, cluster.observe("k") as observer:
+            for thing in (cluster, cluster.lock("k"), held, observer):
+                for duplicate in (pickle.dumps, copy.copy, copy.deepcopy):
+                    self.assertRaisesRegex(TypeError, "in each process", duplicate, thing)
+
+    def test_timeouts_pass_on_other_threads(self):
+        cluster = self.join()
+        with ThreadPoolExecutor(1) as pool, cluster.lock("k") as held:
+            self.assertFalse(pool.submit(held.wait_lost, 0.01).result(PATIENCE))
+
+    def test_with_and_async_with_of_one_key_do_not_nest(self):
+        cluster = self.join()
+        lock = cluster.lock("k", timeout=30)
+
+        async def enter():
+            async with lock:
+                pass
+
+        async def main():
+            async with lock as held:
+                with cluster.lock("other"), self.assertRaises(paxtor.Deadlock), lock:
+                    pass
+            with lock, self.assertRaises(paxtor.Deadlock):
+                await enter()
+            return held
+
+        self.assertFalse(asyncio.run(main()).valid)
+        with lock:
+            self.assertRaises(paxtor.Deadlock, asyncio.run, enter())
+
+    def test_a_task_may_acquire_again_and_an_async_loop_ends_at_close(self):
+        cluster = self.join()
+
+        async def main():
+            held = await cluster.lock("k").acquire_async()
+            with self.assertRaises(paxtor.TimedOut):
+                await cluster.lock("k", timeout=0.05).acquire_async()
+            held.release()
+            observer = cluster.observe("k")
+            async for _ in observer:
+                observer.close()
+
+        asyncio.run(main())
 
     def test_misuse_raises(self):
         cluster = self.join()
         for keys, options in [([b"bytes"], {}), ([math.nan], {}), (["k" * 5000], {}), (["k"], {"note": "a\0b"}),
                               (["k"], {"holders": 0}), (["k"], {"holders": 2**64 + 1}), (["k"], {"lock_delay": 601}),
-                              (["k"], {"lock_delay": -1}), (["k"], {"timeout": math.nan})]:
+                              (["k"], {"lock_delay": -1}), (["k"], {"timeout": math.nan}), (["k"], {"timeout": -1})]:
             with self.subTest(keys=keys, options=options), self.assertRaises(paxtor.Invalid):
                 cluster.lock(*keys, **options).acquire()
         with cluster.lock("k"), self.assertRaises(paxtor.Deadlock), cluster.lock("k", timeout=PATIENCE):
@@ -125,14 +238,16 @@ class Locks(WithVoter):
 
     def test_options_of_each_type(self):
         with tempfile.TemporaryDirectory() as folder:
-            with paxtor.join(voters=[self.voter.voters], guardian=False, capacity=3, data_dir=Path(folder, "data")):
+            with paxtor.join(voters=[self.voter.voters], guardian=False, capacity=3, data_dir=Path(folder, "data"),
+                             ttl=None):
                 self.assertTrue(Path(folder, "data").is_dir())
 
     def test_the_garbage_collector_releases_no_lock_but_ends_an_unused_node(self):
         cluster = self.join()
         with warnings.catch_warnings(record=True) as warned:
             warnings.simplefilter("always")
-            paxtor.join(name="dropped").lock("k").acquire()
+            # Strict, or the watchdog would end this process a ttl after the voter's end.
+            paxtor.join(name="dropped").lock("k", strict=True).acquire()
             gc.collect()
         self.assertIn("stays held", str(warned[0].message))
         self.assert_taken(cluster, "k")
@@ -211,6 +326,28 @@ class Processes(WithVoter):
             self.assertEqual(child.line(), "interrupted")
             held.release()
             self.assert_free(cluster, "k")
+
+    @unittest.skipUnless(importlib.util.find_spec("gevent"), "it needs the package gevent")
+    def test_greenlets_of_gevent_wait_for_each_other(self):
+        with script("""
+            import gevent.monkey
+            gevent.monkey.patch_all()
+            lock = paxtor.join().lock("k")
+            def work():
+                with lock as held:
+                    gevent.sleep(0.01)
+                    return held.wait_lost(0.01)
+            print([one.get() for one in [gevent.spawn(work) for _ in range(3)]])""") as child:
+            self.assertEqual(child.line(), "[False, False, False]")
+
+    def test_a_lock_that_outlives_the_module_prints_nothing(self):
+        with script("""
+            import builtins
+            os.dup2(1, 2)
+            os.kept = builtins.kept = paxtor.join(log_level="off").lock("k").acquire()
+            sys.module = paxtor""") as child:
+            self.assertEqual(child.line(), "")
+            self.assertEqual(child.wait(PATIENCE), 0)
 
     def test_ctrl_c_ends_a_join(self):
         self.voter.send_signal(signal.SIGSTOP)
