@@ -114,7 +114,9 @@ void host_actor::look_for_stall(instance& running) {
   std::erase_if(running.busy_children, [](const auto& child) { return !child.second.is_seen; });
   for (auto& [id, child] : running.busy_children)
     child.is_seen = false;
-  if (const auto early = stall_of(running, passes_until_why_tells)) {
+  // An instance that only waits for a thread will go on.
+  if (const auto early = stall_of(running, passes_until_why_tells);
+      early && (is_blocked || early->in_handler)) {
     // A kill cannot interrupt a handler, and would only lose the messages behind it.
     const bool awaits = !early->in_child && is_blocked;
     const auto now = boot_now();

@@ -134,15 +134,22 @@ void host_actor::report_activity(const instance& running, bool active) {
 
 void host_actor::carry_out(const session::host_output::check_requests& output) {
   auto& running = instances_.at(output.instance);
-  if (host_.is_offered(output.instance))
+  const bool is_exiting = host_.awaits_offered_exit(output.instance);
+  // It cannot ignore its exit message, however long its last save takes.
+  if (is_exiting && running.durable)
+    return host_.on_requests_checked(boot_now(), output.instance, session::work_left::backlog,
+                                     output.round);
+  if (host_.is_offered(output.instance) && !is_exiting)
     if (const auto cost = cost_of_move(running); !cost.empty())
       return host_.on_cost(boot_now(), output.instance, cost);
   if (!running.own_messages_until)
     running.own_messages_until = boot_now() + own_messages_patience_;
   // A child that is in an `.await` never gets to the survey.
-  const bool is_stuck =
-    running.surveyed_round && running.state->group() != 0 && net::waits_for_message(running.actor)
-    && (running.state->has_held_requests() || children_wait_for_messages(*running.actor->get()));
+  const bool is_stuck = running.surveyed_round && net::waits_for_message(running.actor)
+                        && (is_exiting
+                            || (running.state->group() != 0
+                                && (running.state->has_held_requests()
+                                    || children_wait_for_messages(*running.actor->get()))));
   if (!running.surveyed_round) {
     running.surveyed_round = output.round;
     survey(running, true);

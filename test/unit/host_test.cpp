@@ -975,6 +975,12 @@ struct offered : fixture {
     REQUIRE(!checks.empty());
     host.on_requests_checked(now, first, work, checks.back().round);
   }
+  void ignore_exit() {
+    let_go();
+    exit();
+    for (const auto work : {work_left::none, work_left::backlog})
+      wake(), report(work);
+  }
   [[nodiscard]] bool serves() {
     (void)take<out::give_handle>();
     ask(bob);
@@ -1030,10 +1036,8 @@ TEST_CASE_FIXTURE(offered, "offer: it is called off where a move would cost some
     expected = 0s;
   }
   SUBCASE("it does not quit") {
-    let_go();
-    exit();
-    wake();
-    expected = 30s;
+    ignore_exit();
+    expected = 32500ms;
   }
   const auto declined = take_one<out::declined>();
   CHECK(declined.offer == entry);
@@ -1052,15 +1056,30 @@ TEST_CASE_FIXTURE(offered, "offer: it is called off where a move would cost some
   CHECK(host.empty());
 }
 
+TEST_CASE_FIXTURE(offered, "offer: no handle opens while the exit message is in the mailbox") {
+  let_go();
+  exit();
+  for (int checks = 0; checks < 100; ++checks)
+    wake(), report(work_left::backlog);
+  host.on_requests_checked(now, first, work_left::none, 0); // It is from before the exit message.
+  wake(), report(work_left::backlog);
+  wake(), report(work_left::backlog);
+  CHECK(take<out::declined>().empty());
+  CHECK(take<out::kill>().empty());
+  const auto ordered_at = now;
+  host.on_hand_over(now, {name, grant, stop_reason::drain});
+  wake();
+  take_one<out::kill>();
+  CHECK(now - ordered_at == 30s);
+}
+
 TEST_CASE_FIXTURE(offered, "offer: the next one is declined before any handle closes") {
   std::string cost;
   SUBCASE("while a node is still silent") {
     wake();
   }
   SUBCASE("if it has ignored an exit message") {
-    let_go();
-    exit();
-    wake();
+    ignore_exit();
   }
   SUBCASE("if it has a cost") {
     let_go();

@@ -414,8 +414,8 @@ void host::on_timer(time_point now, singleton& hosted) {
       return;
     case hand_over_step::exiting:
       if (hosted.is_offered() && !canary("OFFER_KILLS")) {
-        hosted.has_ignored_exit = true;
-        return call_off(now, hosted, ignores_exit_text);
+        output_.emplace_back(host_output::check_requests{hosted.instance, hosted.hand_over->round});
+        return;
       }
       hosted.hand_over->is_overdue = true;
       output_.emplace_back(

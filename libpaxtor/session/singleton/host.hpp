@@ -201,6 +201,8 @@ public:
   enum class hand_over_step : std::uint8_t { none, letting_go, answering, exiting };
   [[nodiscard]] hand_over_step step_of(const term& name, token grant) const;
   [[nodiscard]] bool is_offered(local_actor_id instance) const;
+  /// It has been sent its exit message. Until it has got to that, a check must report a backlog.
+  [[nodiscard]] bool awaits_offered_exit(local_actor_id instance) const;
   /// R20: a handle holds back a singleton's request to this instance.
   [[nodiscard]] bool is_called_back(local_actor_id instance) const;
   /// Singletons that have started and not ended.
@@ -375,7 +377,8 @@ private:
   void on_offer(time_point now, singleton& hosted, index offer, const std::string& cost);
   void call_off(time_point now, singleton& hosted, std::string_view why);
   /// Makes an ordinary hand-over of an offer.
-  static void insist(time_point now, singleton& hosted);
+  void insist(time_point now, singleton& hosted);
+  void on_exit_checked(time_point now, singleton& hosted, bool has_taken_exit);
   void on_late_answer(const term& name, token grant);
 
   host_limits limits_;

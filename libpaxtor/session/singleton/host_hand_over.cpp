@@ -228,6 +228,9 @@ void host::continue_hand_over(time_point now, singleton& hosted) {
 void host::on_requests_checked(time_point now, local_actor_id instance, work_left work,
                                std::uint32_t round) {
   auto* hosted = find(instance);
+  if (hosted != nullptr && !hosted->stopped && awaits_offered_exit(instance))
+    return on_exit_checked(now, *hosted,
+                           work != work_left::backlog && round == hosted->hand_over->round);
   if (hosted == nullptr || hosted->step != hand_over_step::answering || hosted->stopped)
     return;
   auto& state = *hosted->hand_over;
@@ -290,8 +293,13 @@ void host::ask_to_exit(time_point now, singleton& hosted, bool is_finished) {
   const auto end = leave_ ? std::clamp(leave_->kill_at, now, kill_at) : kill_at;
   output_.emplace_back(host_output::ask_to_exit{hosted.order.name, hosted.instance, hosted.reason,
                                                 !is_finished, end - now});
-  if (!canary("MOVE_HAS_NO_TIME_LIMIT"))
+  if (hosted.is_offered()) {
+    ++hosted.hand_over->round;
+    hosted.hand_over->is_past_backlog = false;
+    on_exit_checked(now, hosted, false);
+  } else if (!canary("MOVE_HAS_NO_TIME_LIMIT")) {
     set_timer(hosted, kill_at);
+  }
 }
 
 // -- passages (R20) -------------------------------------------------------------------------------

@@ -30,6 +30,24 @@ bool host::is_offered(local_actor_id instance) const {
   return known != by_instance_.end() && all_.at(known->second).is_offered();
 }
 
+bool host::awaits_offered_exit(local_actor_id instance) const {
+  return is_offered(instance) && all_.at(by_instance_.at(instance)).step == hand_over_step::exiting;
+}
+
+// An exit message that is still in the mailbox would end the instance after its handles have opened
+// again. So the time to quit begins when the instance has got to that message.
+void host::on_exit_checked(time_point now, singleton& hosted, bool has_taken_exit) {
+  auto& state = *hosted.hand_over;
+  if (!state.is_past_backlog)
+    state.changed_at = now;
+  state.is_past_backlog = state.is_past_backlog || has_taken_exit;
+  const auto end = state.changed_at + limits_.move_timeout;
+  if (!state.is_past_backlog || now < end)
+    return set_timer(hosted, state.is_past_backlog ? end : now + offer_patience());
+  hosted.has_ignored_exit = true;
+  call_off(now, hosted, ignores_exit_text);
+}
+
 void host::on_cost(time_point now, local_actor_id instance, const std::string& cost) {
   if (auto* hosted = find(instance); hosted != nullptr && hosted->is_offered())
     call_off(now, *hosted, cost);
@@ -67,6 +85,8 @@ void host::insist(time_point now, singleton& hosted) {
   // The order gets its whole time limit, however long the offer has waited for a backlog.
   if (state.released_at)
     state.released_at = now;
+  if (hosted.step == hand_over_step::exiting)
+    set_timer(hosted, now + limits_.move_timeout);
 }
 
 // Such a peer waits for news of the next instance. The news that this one stays may have reached it
