@@ -123,6 +123,29 @@ TEST_CASE_FIXTURE(fleet, "R22: other keys move at once in place of those that de
   CHECK_FALSE(has_moved_twice());
 }
 
+TEST_CASE_FIXTURE(fleet, "R22: offers that wait for a backlog hold up no others") {
+  std::string version;
+  std::size_t expected = 60;
+  SUBCASE("0.9") {
+    version = "0.9.0";
+  }
+  SUBCASE("0.10") {
+    version = "0.10.1";
+  }
+  SUBCASE("an older host would kill them all at once") {
+    version = "0.8.0";
+    expected = balancer::max_moving;
+  }
+  add("h1", {.labels = {{version_label, version}}});
+  start("k", 120);
+  add("h2");
+  apply(next_plan());
+  lead(500ms, false);
+  CHECK(moves_under_way(reg.balance().hosts) == balancer::max_moving);
+  lead(calm, false);
+  CHECK(moves_under_way(reg.balance().hosts) == expected);
+}
+
 TEST_CASE_FIXTURE(fleet, "R22: a key that declines gets a pause that grows up to a limit") {
   scale_out(2);
   busy_keys = {key("k0"), key("k1")};

@@ -66,7 +66,7 @@ std::optional<registry::balance_step> balancer::tick(time_point now,
   auto moves = plan(now, {view.hosts, view.records, view.held, round, view.crashes, view.last});
   if (moves.empty())
     return std::nullopt;
-  offers_.on_planned(view, moves);
+  offers_.on_planned(now, view, moves);
   planned_at_ = view.last;
   in_flight_until_ = now + step_is_lost_after;
   return registry::balance_step{view.last, std::move(moves), left_out};
@@ -110,7 +110,10 @@ std::vector<registry::balance_step::move> balancer::plan(time_point now,
   using registry::imbalance;
   if (now < progress_.rest_until)
     return {};
-  const auto moving = registry::moves_under_way(view.hosts);
+  // An overloaded host needs its moves most, and each of them waits for a backlog.
+  const std::uint64_t all = registry::moves_under_way(view.hosts);
+  const auto moving =
+    all - std::min<std::uint64_t>({all, offers_.behind_backlog(now, view), max_behind_backlog});
   // During a fail-over, the counts lack the singletons of the host that has ended.
   if (moving >= max_moving || !view.records.to_reap().empty())
     return {};

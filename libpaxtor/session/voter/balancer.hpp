@@ -29,6 +29,7 @@ public:
   static constexpr std::chrono::milliseconds step_every{100};
   static constexpr std::uint64_t moves_per_step = 5;
   static constexpr std::uint64_t max_moving = 10;
+  static constexpr std::uint64_t max_behind_backlog = 1000;
   /// An imbalance is *lasting* after this time, plus `rebalance_after`.
   static constexpr std::chrono::seconds lasting_after{30};
   static constexpr std::size_t max_host_warnings = 20;

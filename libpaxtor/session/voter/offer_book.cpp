@@ -1,11 +1,35 @@
 #include "libpaxtor/session/voter/offer_book.hpp"
 
+#include <algorithm>
+
 namespace paxtor::session {
 
-void offer_book::on_planned(const registry::balance_view& view,
+namespace {
+
+/// An older host takes an offer for an order, and kills an instance whose backlog takes too long.
+bool can_decline(const registry::session& host) {
+  const auto version = host.labels.find(registry::version_label);
+  if (version == host.labels.end())
+    return false;
+  const auto& text = version->second;
+  return !(text.starts_with("0.") && text.find('.', 2) == 3 && text < "0.9");
+}
+
+} // namespace
+
+void offer_book::on_planned(time_point now, const registry::balance_view& view,
                             const std::vector<registry::balance_step::move>& moves) {
-  for (const auto& move : moves)
-    open_.push_back({move, view.records.all().at(move.name).host()});
+  for (const auto& move : moves) {
+    const auto& host = *view.records.host_of(view.records.all().at(move.name));
+    open_.push_back({move, host.id, can_decline(host) ? now + is_slow_after : time_point::max()});
+  }
+}
+
+std::size_t offer_book::behind_backlog(time_point now, const registry::balance_view& view) const {
+  return static_cast<std::size_t>(std::ranges::count_if(open_, [&](const open_offer& offer) {
+    const auto entry = now >= offer.slow_from ? view.records.find(offer.move.name) : std::nullopt;
+    return entry && (*entry)->second.is_offered();
+  }));
 }
 
 bool offer_book::review(time_point now, const registry::balance_view& view) {

@@ -3,6 +3,7 @@
 /// \file
 /// R22: the leader's offers of moves, and the pauses of the keys and hosts that have declined.
 
+#include <chrono>
 #include <cstddef>
 #include <map>
 #include <utility>
@@ -20,10 +21,13 @@ public:
   /// A host that has declined so many offers in a row gets a pause too. It may have a million keys.
   static constexpr unsigned declines_for_host_pause = 20;
 
+  /// An offer that is open for so long waits for the backlog of its instance.
+  static constexpr std::chrono::seconds is_slow_after{1};
+
   /// `wait`: the option `rebalance_after`.
   explicit offer_book(duration wait) : wait_(wait) {}
 
-  void on_planned(const registry::balance_view& view,
+  void on_planned(time_point now, const registry::balance_view& view,
                   const std::vector<registry::balance_step::move>& moves);
   /// True if an offer has come to nothing since the last call. REQUIRES: no step is in flight.
   [[nodiscard]] bool review(time_point now, const registry::balance_view& view);
@@ -31,6 +35,9 @@ public:
   [[nodiscard]] bool is_paused(time_point now, const term& name,
                                const registry::singleton& record) const;
   [[nodiscard]] std::size_t open() const { return open_.size(); }
+  /// The slow offers to hosts that can decline. They cost nothing while they wait.
+  [[nodiscard]] std::size_t behind_backlog(time_point now,
+                                           const registry::balance_view& view) const;
   /// True if a singleton has moved since the last call.
   [[nodiscard]] bool take_success() { return std::exchange(has_success_, false); }
 
@@ -46,6 +53,7 @@ private:
   struct open_offer {
     registry::balance_step::move move;
     session_id from;
+    time_point slow_from;
   };
 
   void on_declined(time_point now, const open_offer& offer);
