@@ -379,4 +379,78 @@ TEST_CASE_FIXTURE(fleet, "R22: no type is spread at the cost of the totals") {
   CHECK(steps == 0);
 }
 
+// -- limits of the rules above --------------------------------------------------------------------
+
+TEST_CASE_FIXTURE(fleet, "R22: a key that waits is no partner of an exchange") {
+  auto spec = job();
+  spec.where = placement::fewest;
+  add("h1", with_workers());
+  start("worker", 20, task());
+  add("h2", with_workers());
+  start("order", 20, spec);
+  paxtor::session::pass_rules rules;
+  rules.shares.only_rebalanced_types = true;
+  rules.spread_types = {"job", "task"};
+  REQUIRE(!paxtor::session::balance_pass{}.step(reg.balance(), rules, 1).empty());
+  rules.is_paused = [](const term&, const auto& record) { return record.spec.type == "job"; };
+  CHECK(paxtor::session::balance_pass{}.step(reg.balance(), rules, 1).empty());
+
+  add("stuck", {.types = {"job", "only-here"}});
+  spec.type = "only-here";
+  start("x", 1, spec);
+  drain("stuck");
+  lead(2 * calm);
+  CHECK(spread("order") == loads{{"h2", 20}});
+}
+
+TEST_CASE("R22: a host that was left out in the middle of a round begins a new one") {
+  balance_round round;
+  round.began_at = paxtor::index{7};
+  round.on_step(1, offer_level);
+  CHECK(round.began_at.valid());
+  round.on_step(0, offer_level);
+  CHECK_FALSE(round.began_at.valid());
+}
+
+TEST_CASE_FIXTURE(fleet, "R22: declines that are not in a row give their host no pause") {
+  scale_out(400);
+  for (int i = 0; i < 100; ++i)
+    busy_keys.insert(key(numbered(i)));
+  lead(2 * calm - 1s);
+  CHECK(spread()["h2"] >= 195);
+}
+
+TEST_CASE_FIXTURE(fleet, "R22: a drained host that is killed has not crashed") {
+  add("h1");
+  drain("h1");
+  die("h1", aborted);
+  CHECK(reg.balance().crashes.all().empty());
+}
+
+TEST_CASE_FIXTURE(fleet, "R22: failed probes warn only if they are in a row") {
+  scale_out(2);
+  unreachable = {"h2"};
+  lead(2 * calm);
+  REQUIRE(warns_of_host("cannot reach it"));
+  unreachable = {};
+  lead(4s);
+  unreachable = {"h2"};
+  for (int seconds = 0; seconds < 600 && !says("hosts that get no moves yet: 1"); ++seconds)
+    lead(1s);
+  lead(1s);
+  CHECK(says("hosts that get no moves yet: 1"));
+  CHECK(leader.host_warnings().empty());
+}
+
+TEST_CASE_FIXTURE(fleet, "R22: a slow deploy that never ends holds a type up for a limited time") {
+  scale_out(30);
+  for (int step = 0; step < 11; ++step) {
+    CHECK(steps == 0);
+    add("next", built_as("new"));
+    lead(3 * calm - 1s);
+    die("next", "exited with status 0");
+  }
+  CHECK(steps > 0);
+}
+
 } // namespace balance_trouble_test

@@ -995,6 +995,7 @@ TEST_CASE_FIXTURE(offered, "offer: it waits for a backlog of any length, and the
   for (int checks = 0; checks < 1000; ++checks) {
     report(work_left::backlog);
     wake();
+    host.on_stalled(now, first, now - 5s, true); // Each of its messages takes a while.
   }
   REQUIRE(now > time_point{1h} + 10min);
   report(work_left::waiting); // The wait for a reply begins only now.
