@@ -113,8 +113,11 @@ TEST_CASE_FIXTURE(tallies, "http shedding: an overloaded key drops late calls wi
   hold();
   let_expire(100, "100");
   is_held = false;
+  // It drops them only for callers like them, who would otherwise never be served.
+  int further = 0;
+  CHECK(eventually([&] { return ++further, post("a/add?timeout=200ms", "0").status == 200; }));
   // It takes 22 of them until the overload is certain.
-  CHECK(count() < 50);
+  CHECK(count() < 50 + further);
 }
 
 TEST_CASE_FIXTURE(tallies, "http shedding: late calls run after a stall, and after a slow start") {
