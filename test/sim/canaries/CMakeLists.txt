@@ -8,12 +8,24 @@ foreach(file IN ITEMS actors/node/node actors/node/self_drain actors/client/watc
 endforeach()
 target_link_libraries(paxtor_canary_floors PRIVATE paxtor_actors)
 
+# Within the library's own unit, -fno-semantic-interposition binds each call to the definition there. So their callers
+# are compiled again without that flag.
+get_target_property(callers paxtor_actors SOURCES)
+list(FILTER callers EXCLUDE REGEX "_assets[.]cpp$")
+add_library(paxtor_canary_callers OBJECT EXCLUDE_FROM_ALL ${callers})
+target_compile_definitions(paxtor_canary_callers PRIVATE $<TARGET_PROPERTY:paxtor_actors,COMPILE_DEFINITIONS>)
+target_include_directories(paxtor_canary_callers PRIVATE $<TARGET_PROPERTY:paxtor_actors,INCLUDE_DIRECTORIES>)
+target_compile_features(paxtor_canary_callers PRIVATE cxx_std_20)
+target_compile_options(paxtor_canary_callers PRIVATE -O0)
+paxtor_unity(paxtor_canary_callers)
+
 # These come first, so that the simulator gets their optimized templates, and not those of the tests.
 add_executable(paxtor-canaries EXCLUDE_FROM_ALL main.cpp $<TARGET_OBJECTS:paxtor_canary_floors>
                $<TARGET_OBJECTS:paxtor_sim>)
 foreach(program IN ITEMS paxtor-unit-tests paxtor-actor-tests paxtor-scope)
   target_sources(paxtor-canaries PRIVATE "$<FILTER:$<TARGET_OBJECTS:${program}>,EXCLUDE,/main[.]cpp[.]o$>")
 endforeach()
+target_sources(paxtor-canaries PRIVATE $<TARGET_OBJECTS:paxtor_canary_callers>)
 target_link_libraries(paxtor-canaries PRIVATE paxtor_canary_floors paxtor_sim paxtor_testing paxtor::sqlite
                       doctest::doctest paxtor_options ${other_caf_modules})
 target_link_options(paxtor-canaries PRIVATE -Wl,--allow-multiple-definition)
