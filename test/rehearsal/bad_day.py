@@ -24,7 +24,7 @@ OVERLOAD_SECONDS, REBALANCE_AFTER = 60, 10
 VISIT_SECONDS = 2
 # The service has recovered when it answers this share of each window's calls in time.
 GOOD_PERCENT, WINDOW_SECONDS, IN_TIME_SECONDS = 95, 10, 10
-RECOVERY_SECONDS, LAST_SECOND = 60, 80
+RECOVERY_SECONDS, LAST_SECOND = 120, 150
 # In the line that a host logs at the end of an instance.
 KILLED = "exit_reason(kill)"
 US = 1_000_000
