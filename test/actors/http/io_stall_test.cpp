@@ -12,6 +12,8 @@ namespace {
 
 /// While it is set, a `parcel` takes its time.
 std::atomic<bool> hindering = false;
+/// A handle may weigh a message on its sender's thread, and that must not hold up the test.
+thread_local bool is_sender = false;
 
 struct parcel {
   /// Reading it blocks. Otherwise writing it is slow.
@@ -22,7 +24,7 @@ void hinder(const parcel& value, bool is_read) {
   using namespace std::chrono_literals;
   if (value.blocks && is_read)
     hindering.wait(true);
-  else if (!value.blocks && !is_read && hindering)
+  else if (!value.blocks && !is_read && hindering && !is_sender)
     std::this_thread::sleep_for(250ms);
 }
 
@@ -111,6 +113,7 @@ TEST_CASE("a host with a blocked I/O thread fails its probes and loses its singl
   const auto sink = busy.api.name("sink", "parcel-sink");
   REQUIRE(wait<int>(sender->request(sink, patience, 1)).ok());
 
+  is_sender = true;
   hindering = true;
   // No actor system could end otherwise.
   const std::shared_ptr<void> at_last{nullptr, [](void*) { stop_hindering(); }};
