@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <string>
 
+#include <nlohmann/json.hpp>
+
 #include "test/unit/balance_fleet.hpp"
 
 namespace balance_trouble_test {
