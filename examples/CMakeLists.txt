@@ -16,7 +16,8 @@ function(paxtor_example name)
   endif()
 endfunction()
 
-foreach(name IN ITEMS quickstart counter tickets carts supervisor pool election invoice account ticket_shop)
+foreach(name IN ITEMS quickstart counter tickets carts supervisor pool election durable_counter invoice account
+                      ticket_shop)
   paxtor_example(${name})
 endforeach()
 if(CAF_VERSION VERSION_GREATER_EQUAL 1)
@@ -26,7 +27,8 @@ if(CAF_VERSION VERSION_GREATER_EQUAL 1)
   endif()
   if(PAXTOR_BUILD_TESTS)
     # Users copy these first.
-    set_source_files_properties(counter.cpp service_caf1.cpp PROPERTIES COMPILE_OPTIONS -Werror=deprecated-declarations)
+    set_source_files_properties(counter.cpp durable_counter.cpp service_caf1.cpp
+                                PROPERTIES COMPILE_OPTIONS -Werror=deprecated-declarations)
   endif()
 endif()
 
