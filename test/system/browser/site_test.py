@@ -139,7 +139,7 @@ class SiteTest(unittest.TestCase):
     def test_navigation_leads_to_a_guide_and_its_example(self):
         self.open("index.html")
         self.browser.save("home", whole=False)
-        self.follow(".md-tabs__link", "Write programs")
+        self.follow(".md-tabs__link", "The essentials")
         self.follow(".md-nav--primary a[href$='locks.html']")
         self.follow("article a[href*='election.cpp']")
         self.assertEqual(self.browser.text("article pre > code").strip(),
