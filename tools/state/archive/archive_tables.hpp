@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// The rows of an archive's SQLite file. docs/reference/archive-format.md describes them, and every
+/// The rows of an archive's SQLite file. docs/internals/archive.md describes them, and every
 /// later release must read them. SQLite notices little damage. So each row has a checksum, and
 /// another row always tells that it must exist. Every function throws a `failure`.
 
