@@ -48,6 +48,19 @@ SEARCHES = {
     "passivati": "guide/singletons",
     "outcome_unknown": "reference/errors",
     "simulator": "internals/simulator",
+    "hello world": "start",
+    "python lock": "guide/threads",
+    "lock without actors": "guide/threads",
+    "fork": "guide/threads",
+    "find_package version": "guide/integration",
+    "which build does a host run": "operate/monitoring",
+    "stop the whole cluster": "operate/maintenance",
+    "preStop": "operate/kubernetes",
+    "HAProxy": "guide/calls",
+    "string not UTF-8": "guide/follow",
+    "archive format": "operate/undo",
+    "passage": "internals/glossary",
+    "courier": "internals/glossary",
 }
 
 
