@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "libpaxtor/base/text.hpp"
+
 namespace paxtor::session {
 
 namespace {
@@ -9,10 +11,7 @@ namespace {
 /// An older host takes an offer for an order, and kills an instance whose backlog takes too long.
 bool can_decline(const registry::session& host) {
   const auto version = host.labels.find(registry::version_label);
-  if (version == host.labels.end())
-    return false;
-  const auto& text = version->second;
-  return !(text.starts_with("0.") && text.find('.', 2) == 3 && text < "0.9");
+  return version != host.labels.end() && parse_release(version->second) >= release_number(0, 9);
 }
 
 } // namespace
