@@ -266,7 +266,7 @@ TEST_CASE("registry checker: a grant reaches its actor while its session is open
   auto one = log.open(101);
   auto wish = log.wants(one, 1, "k");
   CHECK(!log.apply(wish));
-  session::granted news;
+  paxtor::session::granted news;
   news.actor = wish.actor;
   news.keys = wish.keys;
   news.grant = token{log.at};
