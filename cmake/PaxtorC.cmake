@@ -21,7 +21,33 @@ file(RELATIVE_PATH paxtor_libdir_to_bindir "${CMAKE_INSTALL_FULL_LIBDIR}" "${CMA
 target_compile_definitions(paxtor_c PRIVATE "PAXTOR_LIBDIR_TO_BINDIR=\"${paxtor_libdir_to_bindir}\"")
 paxtor_precompiled(paxtor_c CAF)
 paxtor_unity(paxtor_c)
-if(NOT PROJECT_IS_TOP_LEVEL)
+
+# A static library that was compiled without -fPIC cannot be a part of it. The rest of Paxtor must still build.
+set(paxtor_not_pic "")
+foreach(dependency IN ITEMS CAF::core CAF::io OpenSSL::SSL OpenSSL::Crypto SQLite::SQLite3 spdlog::spdlog fmt::fmt
+                            prometheus-cpp::core libuv::uv)
+  set(archive "")
+  if(TARGET ${dependency})
+    get_target_property(is_imported ${dependency} IMPORTED)
+    get_target_property(kind ${dependency} TYPE)
+    if(is_imported AND kind MATCHES "^(STATIC|UNKNOWN)_LIBRARY$")
+      get_target_property(archive ${dependency} LOCATION)
+    endif()
+  endif()
+  if(archive MATCHES "\\.a$")
+    execute_process(COMMAND "${CMAKE_CXX_COMPILER}" -shared -Wl,--whole-archive "${archive}" -Wl,--no-whole-archive
+                            -o "${PROJECT_BINARY_DIR}/CMakeFiles/pic_probe.so"
+                    OUTPUT_QUIET ERROR_VARIABLE complaint)
+    if(complaint MATCHES "-fPIC")
+      list(APPEND paxtor_not_pic "${archive}")
+    endif()
+  endif()
+endforeach()
+if(paxtor_not_pic)
+  list(JOIN paxtor_not_pic ", " archives)
+  message(STATUS "The C library, paxtor::mutex and Python's locks are left out. To get them, compile with -fPIC: ${archives}")
+endif()
+if(paxtor_not_pic OR NOT PROJECT_IS_TOP_LEVEL)
   set_property(TARGET paxtor_c PROPERTY EXCLUDE_FROM_ALL ON) # A project that links it still gets it.
 endif()
 

@@ -13,6 +13,7 @@ function(paxtor_example name)
     # Not precompiled: what an example does not include, a user who copies it misses.
     target_link_libraries(example-${name} PRIVATE paxtor_options)
     paxtor_unoptimized(example-${name})
+    target_compile_definitions(example-${name} PRIVATE PAXTOR_REQUESTED_RELEASE=9) # As find_package does.
   endif()
 endfunction()
 
@@ -33,7 +34,7 @@ if(CAF_VERSION VERSION_GREATER_EQUAL 1)
 endif()
 
 # It needs no CAF.
-if(TARGET paxtor::mutex)
+if(TARGET paxtor::mutex AND NOT paxtor_not_pic)
   add_executable(example-mutex_election mutex_election.cpp)
   set_target_properties(example-mutex_election PROPERTIES OUTPUT_NAME mutex_election)
   target_link_libraries(example-mutex_election PRIVATE paxtor::mutex $<TARGET_NAME_IF_EXISTS:paxtor_options>)
