@@ -138,6 +138,13 @@ public:
   [[nodiscard]] bool valid() const { return !is_over() && lease_->valid(); }
   [[nodiscard]] std::chrono::nanoseconds time_left() const;
   [[nodiscard]] stop_reason reason() const { return reason_; }
+  /// The same for the program, which may act on it.
+  [[nodiscard]] stop_reason reveal_reason() {
+    if (reason_ == stop_reason::none)
+      return stop_reason::none;
+    is_reason_revealed_ = true;
+    return reason_; // After the mark, so that `take_back_reason` cannot miss this reader.
+  }
   void retire();
 
   // -- for a durable instance ---------------------------------------------------------------------
@@ -202,6 +209,16 @@ public:
   /// From now on `retire` tells the host. Returns true if it was called before.
   [[nodiscard]] bool adopt(caf::actor_id id);
   void set_reason(stop_reason reason) { reason_ = reason; }
+  /// False: the program has read it, so it stays.
+  [[nodiscard]] bool take_back_reason() {
+    if (is_reason_revealed_)
+      return false;
+    const auto reason = reason_.exchange(stop_reason::none);
+    if (!is_reason_revealed_)
+      return true;
+    reason_ = reason;
+    return false;
+  }
   /// As in actor_type_options. It is set before any hand-over.
   void set_quits_when_ready() { quits_when_ready_ = true; }
   [[nodiscard]] bool quits_when_ready() const { return quits_when_ready_; }
@@ -243,6 +260,7 @@ private:
   std::atomic<int> held_requests_ = 0;
   std::atomic<bool> quits_when_ready_ = false;
   std::atomic<stop_reason> reason_ = stop_reason::none;
+  std::atomic<bool> is_reason_revealed_ = false;
   std::atomic<bool> awaits_replies_ = false;
   std::atomic<job_state> jobs_ = job_state::none;
   std::atomic<bool> retires_ = false;

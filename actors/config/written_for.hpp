@@ -38,14 +38,19 @@ struct release_policies {
   bool subscription_is_activity = true;
   /// A passivation kills an instance whose `.await` outlasts `move_timeout`. Only 0.8 waited.
   bool passivation_ends_await = true;
-  /// As the leader, a voter moves singletons only to hosts that it can dial. Only 0.8 did not ask.
-  bool probes_hosts = true;
+  /// The automatic rebalance moves singletons to this host only if the leader can dial it.
+  bool moves_need_probe = true;
+  /// An automatic move sets `reason()` only with the exit message. Otherwise it does so at once, and
+  /// an instance that has read it moves at any cost.
+  bool offer_hides_reason = true;
+  /// An idle HTTP connection is closed if its place or its descriptor is needed.
+  bool closes_idle_connections = true;
   /// An overloaded key may drop a late HTTP call that has no idempotency key.
   bool sheds_calls_without_key = true;
 };
 
 /// `written_for` is that node option. If it is empty, the version counts that the program has asked
-/// for in `find_package`. ERRORS: it is no version.
+/// for in `find_package`, or else 0.8. ERRORS: it is no version.
 [[nodiscard]] result<release_policies> policies_for(const std::string& written_for);
 
 } // namespace paxtor::actors

@@ -117,6 +117,7 @@ caf::error door::serve_all(const actors::plan& what) {
     max_calls_ = options.room.max_kept();
     sheds_without_key_ = what.policies.sheds_calls_without_key;
     options.keeps_alive = what.policies.keeps_http_connections;
+    options.closes_idle = what.policies.closes_idle_connections;
   }
   options.answer = [this](request asked, const responder& client) {
     answer(std::move(asked), client);

@@ -351,7 +351,6 @@ caf::expected<std::uint16_t> node::start_hub(const session::hello_frame& hello) 
     log_.warn(
       "tls-names is off: anyone with a certificate from the CA can pose as any node or voter");
   options.max_links = max_links();
-  options.probes_hosts = plan_.policies.probes_hosts;
   options.founding_wait = founding_wait(plan_);
   if (voter_) {
     options.boxes[net::mailbox::acceptor] =
@@ -428,6 +427,9 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
                              || std::ranges::any_of(setup.info.types, registry::is_rebalance_tag);
   if (hosts_singletons_ && is_rebalanced && setup.info.labels.size() < registry::max_labels)
     setup.info.labels.emplace(registry::build_label, std::to_string(net::build_hash(*sys_)));
+  if (hosts_singletons_ && is_rebalanced && plan_.policies.moves_need_probe
+      && setup.info.labels.size() < registry::max_labels)
+    setup.info.labels.emplace(registry::needs_probe_label, "yes");
   add_interface_tags(*sys_, setup.info.types);
   guardian_ = make_guardian();
   if (guardian_)

@@ -512,6 +512,9 @@ void host_actor::carry_out(const session::host_output::declined& output) {
     known->second.state->allow_jobs();
     known->second.own_messages_until.reset();
     known->second.work = 0;
+    // An instance that has seen its reason may have ended its work for good, so it must not stay.
+    if (!policies_.offer_hides_reason && !known->second.state->take_back_reason())
+      return host_.on_hand_over(boot_now(), {output.name, output.grant, stop_reason::move}, {});
     log_.info("a move of the automatic rebalance is called off",
               {{"name", output.name.text()}, {"why", output.reason}});
   }
@@ -542,7 +545,7 @@ void host_actor::carry_out(const session::host_output::restarted& output) {
 }
 
 void host_actor::carry_out(const session::host_output::handing_over& output) {
-  if (output.instance.valid() && !output.is_offered)
+  if (output.instance.valid() && !(output.is_offered && policies_.offer_hides_reason))
     instances_.at(output.instance).state->set_reason(output.reason);
   log_.info("handing over singleton", {{"name", output.name.text()},
                                        {"token", output.grant.value},

@@ -63,6 +63,9 @@ inline constexpr const char* version_label = "paxtor.version";
 /// Of a host of durable types, or of types with `rebalance_tag_suffix`: a hash of its program.
 /// Nodes before 0.4.0 do not carry it.
 inline constexpr const char* build_label = "paxtor.build";
+/// R22: such a host gets automatic moves only while the leader can dial it. Programs for earlier
+/// releases lack it, because their firewalls may keep the voters out.
+inline constexpr const char* needs_probe_label = "paxtor.needs-probe";
 
 /// R22: a host lists a plain type once more with this suffix if the leader may move its instances.
 inline constexpr std::string_view rebalance_tag_suffix = "@paxtor.rebalance";

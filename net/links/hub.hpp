@@ -73,8 +73,6 @@ struct hub_options {
   std::size_t max_links = 4096;
   /// L5: how long a voter with an empty store listens for an older cluster before it may found one.
   std::chrono::milliseconds founding_wait{0};
-  /// False: each session::address_probe succeeds without a call.
-  bool probes_hosts = true;
 };
 
 /// Messages from the hub to `listener`:

@@ -226,7 +226,7 @@ void hub_actor::probe(const session::address_probe& host) {
     post_to(learner, session::probe_result{session, std::move(problem)});
   };
   const auto where = parse_endpoint(host.endpoint);
-  if (!options_.probes_hosts || host.node == join_.self().node)
+  if (host.node == join_.self().node)
     return tell({});
   if (!where)
     return tell("that is no address");

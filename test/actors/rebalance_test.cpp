@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <stdexcept>
 #include <string>
+#include <thread>
+#include <utility>
 
 #include <paxtor/durable.hpp>
 
@@ -44,6 +46,9 @@ caf::behavior with_jobs(paxtor::durable<int>* self) {
 
 /// The voter "a" hosts one singleton. It must move as soon as a host joins that does not vote.
 struct scale_out {
+  explicit scale_out(std::string written_for = "0.9") : release(std::move(written_for)) {}
+
+  const std::string release;
   const std::string address = "127.0.0.1:" + std::to_string(free_ports(1).front());
   paxtor::node_options options{.name = "a", .listen = address, .voters = {"a=" + address}};
   nodes cluster{0};
@@ -52,6 +57,7 @@ struct scale_out {
     options.memory = options.first_start = true;
     options.guardian = false;
     options.rebalance_after = 50ms;
+    options.written_for = release;
     return cluster.add(options);
   }();
   caf::actor handle = voter.api.name("k", "with-jobs");
@@ -149,6 +155,27 @@ TEST_CASE_FIXTURE(scale_out, "R22: an instance stays while a move would cost it 
   slow.open();
   CHECK(comes_to_move());
   CHECK(*runs == 1);
+}
+
+TEST_CASE("R22: up to 0.8, an instance that has read its reason moves, and another one declines") {
+  scale_out old{""};
+  const gate slow;
+  tell(old.handle, [&](self_ptr self) {
+    self
+      ->request(self->spawn<caf::detached + caf::hidden>(puppet), caf::infinite, caf::get_atom_v,
+                message_for(slow.wait()))
+      .then([](bool) {});
+  });
+  slow.await_arrival();
+  old.add_host();
+  REQUIRE(old.comes_to_say("it waits for a reply"));
+  // The next offer sets it again, and the instance reads it before that one is called off.
+  REQUIRE(eventually([&] { return old.first.reason() == paxtor::stop_reason::move; }));
+  // An offer would be called off now, and an ordinary move waits on.
+  std::this_thread::sleep_for(3s);
+  CHECK(old.first.reason() == paxtor::stop_reason::move);
+  slow.open();
+  CHECK(old.comes_to_move());
 }
 
 TEST_CASE_FIXTURE(scale_out, "R22: a host gets no moves if its address does not lead to it") {

@@ -272,6 +272,16 @@ TEST_CASE_FIXTURE(fleet, "R22: a host that the leader cannot reach gets no moves
   CHECK(warns_of_host("node h1"));
 }
 
+TEST_CASE_FIXTURE(fleet, "R22: a host that is written for 0.8 gets moves behind a firewall") {
+  add("h1");
+  start("k", 30);
+  add("h2", {.needs_probe = false});
+  unreachable = {"h2"};
+  lead(5 * calm);
+  CHECK(spread() == loads{{"h1", 15}, {"h2", 15}});
+  CHECK(warns_of_host("node h2 gets moves, although the leader cannot reach it"));
+}
+
 TEST_CASE_FIXTURE(fleet, "R22: a host gets no moves before a probe has reached it") {
   scale_out(8);
   for (const auto end = now + 5 * calm; now < end;)

@@ -57,6 +57,8 @@ struct service {
   descriptor_room descriptors{net::descriptor_limit()};
   /// False: each connection ends with its first response.
   bool keeps_alive = false;
+  /// False: a connection that was kept open stays, also if there is no room for new clients.
+  bool closes_idle = true;
   /// The node stops, so each response ends its connection.
   bool announces_close = false;
 };

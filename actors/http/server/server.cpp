@@ -187,6 +187,8 @@ bool server::make_room() {
 }
 
 bool server::close_longest_idle() {
+  if (!options_.closes_idle)
+    return false;
   const auto latest = clock::now() - idle_gives_way_after;
   for (const auto& [since, id] : idle_) {
     if (since > latest)

@@ -137,7 +137,7 @@ struct node_options {
   /// loopback and grants at once. Without `data_dir` it keeps its log in memory.
   bool alone = false;
   /// The release whose behavior this program expects where releases differ, such as "0.4.0".
-  /// Empty: the version that it asks for in CMake's `find_package`, or else this release.
+  /// Empty: the version that it asks for in CMake's `find_package`, or else 0.8.
   std::string written_for{};
   /// A request that takes this long on this host is logged, and shown by `paxtor top`, `paxtor why`
   /// and the dashboard. Zero: none is.

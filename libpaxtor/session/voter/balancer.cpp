@@ -146,7 +146,7 @@ std::vector<registry::balance_step::move> balancer::plan(time_point now,
 void balancer::warn_of_hosts(time_point now, const registry::balance_view& view) {
   next_host_warnings_ = now + pause_between_surveys / 2;
   host_warnings_ = crash_loops_.look(now, view);
-  for (const auto id : trust_.left_out())
+  for (const auto& [id, host] : trust_.hosts())
     if (auto trouble = trust_.trouble(now, view, id); !trouble.empty())
       host_warnings_.push_back(std::move(trouble));
   host_warnings_.resize(std::min(host_warnings_.size(), max_host_warnings));
@@ -188,7 +188,8 @@ std::string balancer::advice(time_point now, const registry::balance_view& view,
     return "the automatic rebalance has " + describe_halt(*view.round.halted_by);
   const auto& record = view.records.all().at(wanted.name);
   for (const auto host : {wanted.target, record.host()})
-    if (auto trouble = trust_.trouble(now, view, host); !trouble.empty())
+    if (auto trouble = trust_.trouble(now, view, host);
+        !trouble.empty() && trust_.left_out().contains(host))
       return trouble;
   if (const auto unrest = hosts_.unrest().find(record.spec.type); unrest != hosts_.unrest().end())
     return "the automatic rebalance of type " + unrest->first + " waits, because " + unrest->second

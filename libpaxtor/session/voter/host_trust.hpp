@@ -64,7 +64,7 @@ public:
   [[nodiscard]] const std::map<session_id, host>& hosts() const { return hosts_; }
   /// These neither give nor get singletons.
   [[nodiscard]] const std::set<session_id>& left_out() const { return left_out_; }
-  /// For people: why this host is left out, and what to do. Empty: it is not, or is only new.
+  /// For people: what is wrong with this host, and what to do. Empty: nothing, or it is only new.
   [[nodiscard]] std::string trouble(time_point now, const registry::balance_view& view,
                                     session_id node) const;
 
