@@ -45,7 +45,8 @@ foreach(dependency IN ITEMS CAF::core CAF::io OpenSSL::SSL OpenSSL::Crypto SQLit
 endforeach()
 if(paxtor_not_pic)
   list(JOIN paxtor_not_pic ", " archives)
-  message(STATUS "The C library, paxtor::mutex and Python's locks are left out. To get them, compile with -fPIC: ${archives}")
+  message(STATUS "The C library, paxtor::mutex and Python's locks are left out. "
+                 "To get them, compile with -fPIC: ${archives}")
 endif()
 if(paxtor_not_pic OR NOT PROJECT_IS_TOP_LEVEL)
   set_property(TARGET paxtor_c PROPERTY EXCLUDE_FROM_ALL ON) # A project that links it still gets it.

@@ -22,6 +22,7 @@
 #include <paxtor/message_type.hpp>
 #include <paxtor/options.hpp>
 #include <paxtor/reports.hpp>
+#include <paxtor/trace.hpp>
 
 #include "actors/common/lease_view.hpp"
 #include "actors/common/time_of_day.hpp"
@@ -30,6 +31,7 @@
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/registry/durable/cell.hpp"
 #include "libpaxtor/session/durable/recent_refusals.hpp"
+#include "libpaxtor/session/singleton/call_terms.hpp"
 
 namespace paxtor::actors {
 
@@ -92,6 +94,8 @@ private:
   std::uint64_t left_out_ = 0;
 };
 
+using span_handler = std::function<void(const span&)>;
+
 /// What the constructor of a durable instance gets from its host.
 struct durable_start {
   std::string node;
@@ -111,6 +115,8 @@ struct durable_start {
   std::shared_ptr<const message_post> post{};
   std::shared_ptr<report_budget> reports = std::make_shared<report_budget>();
   std::shared_ptr<const type_meters> meters{};
+  /// Null: the program wants no spans.
+  std::shared_ptr<const span_handler> on_span{};
   std::string type{};
   registry::cell state{};
 };
@@ -188,8 +194,8 @@ public:
   /// When its host began to load or make it. The host sets it before the instance runs.
   void set_start_began(time_point began) { start_began_ = began; }
   [[nodiscard]] time_point start_began() const { return start_began_; }
-  /// Its mailbox_limit notes here when the current request has arrived. Only for its own thread.
-  [[nodiscard]] time_point& request_arrival() { return request_arrival_; }
+  /// Its mailbox_limit notes the current request here. Only for its own thread.
+  [[nodiscard]] session::admitted_request& current_request() { return current_request_; }
 
   // -- for an instance with children (F9) ---------------------------------------------------------
   /// The instance's actor id, from its first adoption on. A constructor that throws leaves no other
@@ -247,7 +253,7 @@ private:
   std::unique_ptr<actors::durable_start> durable_start_;
   std::atomic<std::uint64_t> alarm_ms_ = 0;
   time_point start_began_{};
-  time_point request_arrival_{};
+  session::admitted_request current_request_;
   net::counter handled_;
   net::counter refused_;
   mutable std::mutex failures_mutex_;

@@ -29,6 +29,8 @@ struct slow_request {
   std::uint64_t at_ms = 0;
   /// The slow requests of this key in the same period that it stands for, itself included.
   std::uint64_t count = 1;
+  /// Its traceparent. Empty: it has none, or its host runs 0.8.0.
+  std::string trace{};
 
   [[nodiscard]] std::uint64_t total_ms() const {
     return start_ms + mailbox_ms + handler_ms + save_ms;
@@ -50,7 +52,7 @@ struct slow_request {
   }
 
   void fields(auto& archive) {
-    archive(key, message, start_ms, mailbox_ms, handler_ms, save_ms, at_ms, count);
+    archive(key, message, start_ms, mailbox_ms, handler_ms, save_ms, at_ms, count, trace);
   }
 };
 

@@ -4,6 +4,8 @@
 #include <atomic>
 #include <numeric>
 
+#include <paxtor/trace.hpp>
+
 #include "actors/common/time_of_day.hpp"
 
 namespace paxtor::actors {
@@ -80,7 +82,8 @@ void type_meter::record_slow(const std::string& key, std::string_view message,
   };
   const std::lock_guard guard{slow_mutex_};
   slow_.add({key, std::string{message}, in_ms(times.start), in_ms(times.mailbox),
-             in_ms(times.handler), in_ms(times.save), time_of_day{}.now_ms()});
+             in_ms(times.handler), in_ms(times.save), time_of_day{}.now_ms(), 1,
+             current_trace().traceparent()});
 }
 
 slow_log::period type_meter::end_slow_period() {

@@ -118,7 +118,7 @@ public:
     return slow_after_.count() > 0
            && times.start + times.mailbox + times.handler + times.save >= slow_after_;
   }
-  /// Does nothing unless `is_slow`.
+  /// Does nothing unless `is_slow`. The record has this thread's trace.
   void record_slow(const std::string& key, std::string_view message, const request_times& times);
   [[nodiscard]] slow_log::period end_slow_period();
   [[nodiscard]] std::vector<slow_request> slow_requests() const;

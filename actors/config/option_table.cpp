@@ -262,7 +262,8 @@ constexpr option table[] = {
   {"log_format", &o::log_format, stay::command, "FORMAT", defaults{"text"},
    "text, or json for one object on each line", log_format_fault},
   {"written_for", &o::written_for, stay::command, "VERSION", defaults{},
-   "the release whose behavior your program or script expects (default: as in find_package, else 0.8)",
+   "the release whose behavior your program or script expects (default: as in find_package, "
+   "else 0.8)",
    release_fault},
 };
 

@@ -40,8 +40,8 @@ struct release_policies {
   bool passivation_ends_await = true;
   /// The automatic rebalance moves singletons to this host only if the leader can dial it.
   bool moves_need_probe = true;
-  /// An automatic move sets `reason()` only with the exit message. Otherwise it does so at once, and
-  /// an instance that has read it moves at any cost.
+  /// An automatic move sets `reason()` only with the exit message. Otherwise it does so at once,
+  /// and an instance that has read it moves at any cost.
   bool offer_hides_reason = true;
   /// An idle HTTP connection is closed if its place or its descriptor is needed.
   bool closes_idle_connections = true;

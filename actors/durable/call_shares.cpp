@@ -45,4 +45,23 @@ void call_shares::release(const claim& call) {
   total_.bytes -= call.bytes;
 }
 
+bool call_shares::begin_wait(const claim& call) {
+  if (waiters_.calls >= max_waiters()
+      || waiters_.bytes + call.bytes > max_open_argument_bytes * 3 / 4)
+    return false;
+  release(call);
+  for (auto* counted : {&total_, &waiters_}) {
+    ++counted->calls;
+    counted->bytes += call.bytes;
+  }
+  return true;
+}
+
+void call_shares::end_wait(const claim& call) {
+  for (auto* counted : {&total_, &waiters_}) {
+    --counted->calls;
+    counted->bytes -= call.bytes;
+  }
+}
+
 } // namespace paxtor::actors

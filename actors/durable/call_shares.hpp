@@ -18,6 +18,9 @@ inline constexpr std::size_t max_open_argument_bytes = std::size_t{128} << 20;
 /// what the other keys leave of its host's share. Both hold for the number of calls, and for their
 /// bytes. Unlike a fixed share, this lets one busy key fill its saves, and still leaves room when
 /// several keys are slow.
+///
+/// A call whose handler has said "not yet" leaves its shares, so it keeps out no call to its own
+/// key. All such calls together may take three quarters of the node's room.
 class call_shares {
 public:
   struct claim {
@@ -33,6 +36,11 @@ public:
   [[nodiscard]] verdict take(const claim& call);
   /// REQUIRES: this claim was taken.
   void release(const claim& call);
+  /// Makes a waiter of a claim that was taken. False: there is no room, and the claim stays.
+  [[nodiscard]] bool begin_wait(const claim& call);
+  /// In place of `release`, for such a waiter.
+  void end_wait(const claim& call);
+  [[nodiscard]] std::size_t max_waiters() const { return max_calls_ * 3 / 4; }
 
 private:
   struct load {
@@ -41,7 +49,9 @@ private:
   };
 
   std::size_t max_calls_;
+  /// With the waiters.
   load total_;
+  load waiters_;
   std::map<std::uint64_t, load> hosts_;
   std::map<std::string, load> keys_;
 };

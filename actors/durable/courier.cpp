@@ -88,6 +88,14 @@ caf::error error_of_withdrawn(const session::outgoing_message& message, bool may
                     subject + event + ". It has not run, and never will" + failure);
 }
 
+/// Empty: the job has returned a value.
+std::string error_of_job(const result<caf::message>& outcome) {
+  if (!outcome)
+    return outcome.why();
+  const bool is_error = outcome->match_elements<caf::error>() && outcome->get_as<caf::error>(0);
+  return is_error ? describe(outcome->get_as<caf::error>(0)) : std::string{};
+}
+
 void tell_end_of_try(const caf::actor_addr& instance, auto ended) {
   if (const auto alive = caf::actor_cast<caf::actor>(instance))
     caf::anon_send(alive, std::move(ended));
@@ -133,6 +141,7 @@ void courier::queue(session::outgoing_message message, const answer_to* answer,
   message.body = *packed;
   message.types = registry::brief(net::readable_types(self_->system(), body));
   message.queued_ms = core_->now_ms();
+  message.trace = current_trace().traceparent();
   require(core_->edit_rows().send(std::move(message)));
 }
 
@@ -223,17 +232,29 @@ std::optional<problem> courier::start_job(const std::string& lane,
     }
   };
   using clock = actors::type_meter::clock;
+  const trace_context parent{next.trace};
   auto timed_run = [run = std::move(run), meter = meter_, key = std::string{core_->context().key()},
-                    name = next.name, submitted = clock::now()] {
+                    name = next.name, submitted = clock::now(), parent,
+                    sink = core_->tracer().sink()] {
+    auto own = sink ? actors::span_sink::begin(parent, span_kind::job) : std::nullopt;
+    const trace_scope traced{own ? own->context : parent};
     const auto began = clock::now();
     auto outcome = run();
-    meter->record_slow(key, actors::slow_job_prefix + ("'" + name + "'"),
-                       {.mailbox = began - submitted, .handler = clock::now() - began});
+    const actors::request_times times{.mailbox = began - submitted,
+                                      .handler = clock::now() - began};
+    meter->record_slow(key, actors::slow_job_prefix + ("'" + name + "'"), times);
+    if (own) {
+      own->name = name;
+      own->mailbox = times.mailbox;
+      own->handler = times.handler;
+      own->error = error_of_job(outcome);
+      sink->finish(std::move(*own));
+    }
     return outcome;
   };
-  auto on_end = [instance = self_->address(), lane, id = next.id,
-                 name = next.name](result<caf::message> outcome) {
-    tell_end_of_try(instance, actors::job_ended{lane, id, name, std::move(outcome)});
+  auto on_end = [instance = self_->address(), lane, id = next.id, name = next.name,
+                 parent](result<caf::message> outcome) {
+    tell_end_of_try(instance, actors::job_ended{lane, id, name, std::move(outcome), parent});
   };
   if (!setup.jobs->submit(self_->system(), id_in_pool(next.id),
                           {std::move(timed_run), std::move(on_end)}))
@@ -253,6 +274,7 @@ bool courier::recall_job(const std::string& id) {
 void courier::on_job_ended(const actors::job_ended& ended) {
   submitted_jobs_.erase(ended.id);
   if (!ended.outcome) {
+    const trace_scope traced{ended.trace};
     auto text = "the job '" + ended.name + "': " + ended.outcome.why();
     core_->warn("a durable singleton's job has failed, and will run again", text);
     core_->count_failure(std::move(text));
@@ -296,6 +318,8 @@ session::turn_result courier::run_no_answer(const session::outgoing_message& mes
 
 session::turn_result courier::run_outcome(const session::outgoing_message& message,
                                           const std::function<caf::message()>& read) {
+  if (auto* const named = core_->tracer().span_of_turn())
+    named->name = message.answer_handler;
   session::turn_result failure;
   try {
     if (auto missing = handle_answer(message, read()))
@@ -325,6 +349,8 @@ std::optional<problem> courier::handle_answer(const session::outgoing_message& m
 
 auto courier::run_message(const session::delivery::message& message)
   -> std::variant<session::message_answer, session::turn_failure> {
+  const actors::turn_tracer::run traced{core_->tracer(), trace_context{message.trace},
+                                        span_kind::durable_message, core_->queued_since()};
   caf::message values;
   try {
     values = unpack_saved_message(self_->system(), message.body);
@@ -353,6 +379,7 @@ void courier::on_one_way_answer(const session::outgoing_message& message, const 
   if (answer.empty() || net::unpack_arguments(self_->system(), answer, values)
       || !values.match_elements<caf::error>() || !values.get_as<caf::error>(0))
     return;
+  const trace_scope traced{trace_context{message.trace}};
   auto text = describe_one_way(message)
               + " was refused: " + registry::brief(describe(values.get_as<caf::error>(0)));
   core_->warn(

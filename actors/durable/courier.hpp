@@ -63,6 +63,11 @@ public:
                                                    bool may_have_run);
   [[nodiscard]] bool recall_job(const std::string& id);
 
+  /// A one-way message has no handler for its answer, and so no run.
+  [[nodiscard]] static trace_context trace_of_answer(const session::outgoing_message& message) {
+    return message.answer_handler.empty() ? trace_context{} : trace_context{message.trace};
+  }
+
   void on_job_ended(const actors::job_ended& ended);
   /// Drops the results of jobs whose handlers have succeeded. Returns whether any is left.
   bool keep_needed_results();

@@ -137,21 +137,36 @@ std::string unique_call_key() {
   return "call-" + std::to_string(any(random)) + "-" + std::to_string(any(random));
 }
 
+struct call_title {
+  std::string_view name;
+  std::string_view type;
+
+  [[nodiscard]] std::string text() const {
+    return "the call '" + shortened(name) + "' of the type " + std::string{type};
+  }
+};
+
+/// The caller's node sends no try after the deadline, but one may be slow on its way.
+std::uint64_t lifetime_of_added_key_ms(time_point deadline) {
+  const auto left = std::max(deadline - net::deadline_now(), duration::zero());
+  return static_cast<std::uint64_t>(
+    std::chrono::ceil<std::chrono::milliseconds>(left + std::chrono::minutes{1}).count());
+}
+
 /// The handler's message. ERRORS: the host lacks the call, or the argument does not fit.
 caf::expected<caf::message> message_of_json_call(const durable_options& options,
-                                                 const durable_call* offer,
-                                                 const std::string& title,
+                                                 const durable_call* offer, const call_title& title,
                                                  const std::string& argument,
                                                  const std::string& key) {
   if (offer == nullptr)
     return make_error(errc::type_mismatch,
-                      "the singleton's host lacks " + title + ": deploy the hosts first");
+                      "the singleton's host lacks " + title.text() + ": deploy the hosts first");
   auto converted =
     message_from_json(*offer, argument, once{key.empty() ? unique_call_key() : key},
                       options.ignore_unknown_fields ? actors::unknown_fields::ignore
                                                     : actors::unknown_fields::refuse);
   if (!converted)
-    return make_error(errc::invalid, title + ": " + converted.why());
+    return make_error(errc::invalid, title.text() + ": " + converted.why());
   return converted.take();
 }
 
@@ -169,23 +184,25 @@ std::string example_argument(const durable_call& offer) {
   }
 }
 
+struct durable_core::json_call {
+  std::string name;
+  /// Null: this host lacks it.
+  const durable_call* offer;
+  caf::expected<caf::message> message;
+  session::incoming_call incoming;
+  /// The client's, as it was sent: a handler may pass it on, and one of 0.3.0 has done so in that
+  /// spelling.
+  once key;
+  trace_context trace;
+};
+
 void durable_core::on_json_call(net::handler_call& call) {
-  using session::call_result;
-  using session::turn_failure;
   call.outcome = net::handler_call::status::handled;
   if (!self_->current_mailbox_element()->mid.is_request())
     return;
-  auto& sys = self_->system();
   const auto& name = call.message.get_as<std::string>(1);
-  const auto& sent_key = call.message.get_as<std::string>(3);
-  // As it was sent: a handler may pass it on, and one of 0.3.0 has done so in that spelling.
-  const once key{sent_key};
   const auto& argument = call.message.get_as<std::string>(2);
-  // The promise takes the sender, which could not read a reply that a handler sent by itself.
-  held_reply answer{.promise = self_->make_response_promise(), .since = handler_began_};
-
-  const auto subject = "'" + shortened(name) + "'";
-  const auto title = "the call " + subject + " of the type " + mistakes_.type;
+  const auto& sent_key = call.message.get_as<std::string>(3);
   const auto known = setup_.options->calls.find(name);
   const auto* offer = known != setup_.options->calls.end() ? &known->second : nullptr;
   // The calling node checks this too, unless it is of 0.3.0, or has not heard of the prefix yet.
@@ -194,75 +211,112 @@ void durable_core::on_json_call(net::handler_call& call) {
   // Nothing is saved, so the key is free again when this instance has gone.
   if (is_foreign && !turns_.instance().progress().version.valid())
     context_.retire();
-  const auto message =
+  const bool has_added_key = asks_to_wait() && terms_.notes->has_added_key;
+  json_call read{
+    name,
+    offer,
     is_foreign ? caf::expected<caf::message>{make_error(
       errc::type_mismatch, actors::describe_foreign_key(mistakes_.type, instance_->key(), prefix))}
-               : message_of_json_call(*setup_.options, offer, title, argument, key.key);
-  session::incoming_call incoming{session::turn_cause::json_call};
+               : message_of_json_call(*setup_.options, offer, {name, mistakes_.type}, argument,
+                                      sent_key),
+    {session::turn_cause::json_call},
+    {has_added_key ? "" : sent_key},
+    trace_of_request()};
+  const auto& message = read.message;
   if (message && !sent_key.empty())
-    incoming.key = {sent_key,
-                    0,
-                    {net::build_hash(sys),
-                     net::content_hash(*message, message->match_element<once>(0) ? 1 : 0),
-                     session::json_call_form, lasting_hash_of_call(name, *offer, argument)}};
+    read.incoming.key = {sent_key,
+                         0,
+                         {net::build_hash(self_->system()),
+                          net::content_hash(*message, message->match_element<once>(0) ? 1 : 0),
+                          session::json_call_form, lasting_hash_of_call(name, *offer, argument)},
+                         has_added_key ? lifetime_of_added_key_ms(terms_.deadline.at) : 0};
+  if (message && asks_to_wait()) {
+    const net::message_shape shape{*message};
+    return add_waiter(shape, [this, waiting = std::move(read)] { return run_json_call(waiting); });
+  }
+  // The promise takes the sender, which could not read a reply that a handler sent by itself.
+  held_reply answer{.promise = self_->make_response_promise(), .since = handler_began_};
+  auto ran = run_json_call(read);
+  if (!ran)
+    ran = {json_reply(json_reply_kind::not_handled, describe(net::handler_says_not_yet()),
+                      actors::not_yet_number)};
+  answer.values = std::move(ran->values);
+  answer.is_error = ran->is_error;
+  reply(std::move(answer), ran->held);
+}
 
+auto durable_core::run_json_call(const json_call& call) -> std::optional<call_answer> {
+  using session::call_result;
+  using session::turn_failure;
+  const auto subject = [&call] { return "'" + shortened(call.name) + "'"; };
   caf::message returned;
   // A call that cannot be converted takes a turn too: the next host may know it if this one closes.
   const auto handler = [&]() -> std::variant<session::call_reply, turn_failure> {
-    if (!message)
+    if (!call.message)
       return session::call_reply{true};
+    const actors::turn_tracer::run traced{tracer_, call.trace, span_kind::request, queued_since()};
+    if (auto* const named = tracer_.span_of_turn())
+      named->name = call.name;
     try {
-      auto values = call_handler(*message, incoming.key ? &key : nullptr);
+      auto values = call_handler(*call.message, call.key.key.empty() ? nullptr : &call.key);
       if (!values)
         return turn_failure{
           turn_failure::kind::no_handler,
           values.why()
             + (catch_all_ == catch_all::present ? "" : ": give json_call the handler's parameters"),
-          errc::none, subject};
+          errc::none, subject()};
+      if (turns_.is_not_yet())
+        return session::call_reply{};
       returned = *values ? **values
                          : caf::make_message(net::lost_reply(
                            "was not returned: the handler of a json_call must not delegate it, or "
                            "make a promise"));
-      return session::call_reply{true, incoming.key ? packed(returned) : std::nullopt};
+      return session::call_reply{true, call.incoming.key ? packed(returned) : std::nullopt};
     } catch (...) {
-      return caught(subject);
+      return caught(subject());
     }
   };
-  const auto [outcome, held] = turns_.on_call(incoming, handler);
+  const auto [outcome, held] = turns_.on_call(call.incoming, std::cref(handler));
+  if (std::holds_alternative<call_result::not_yet>(outcome))
+    return std::nullopt;
 
-  answer.values = std::visit(
+  auto& sys = self_->system();
+  auto values = std::visit(
     paxos::overloaded{
       [&](call_result::handled) {
-        return message ? json_of_reply(sys, *offer, returned) : caf::make_message(message.error());
+        return call.message ? json_of_reply(sys, *call.offer, returned)
+                            : caf::make_message(call.message.error());
       },
       [&](const call_result::repeated& repeat) {
-        return json_of_repeat(sys, *offer, unpacked(repeat.reply));
+        return json_of_repeat(sys, *call.offer, unpacked(repeat.reply));
       },
       [&](session::call_refusal refusal) {
         if (refusal != session::call_refusal::reused_key)
-          return caf::make_message(error_of(refusal, key.key));
+          return caf::make_message(error_of(refusal, call.key.key));
         return json_reply(json_reply_kind::reused_key,
                           "the singleton has carried out a different request with this idempotency "
                           "key: give each request its own key, and repeat a request unchanged");
       },
       [&](const turn_failure& failure) {
         if (failure.what == turn_failure::kind::refusal)
-          return json_of_reply(sys, *offer, caf::make_message(error_of(failure)));
+          return json_of_reply(sys, *call.offer, caf::make_message(error_of(failure)));
         // Clients of other types have always got status 500 at a limit.
         return json_reply(json_reply_kind::not_handled,
-                          title + " has failed, and nothing has changed: " + failure.why,
+                          call_title{call.name, mistakes_.type}.text()
+                            + " has failed, and nothing has changed: " + failure.why,
                           setup_.options->transactional ? failure.code : errc::none);
       },
       [](call_result::instance_ends) {
         return caf::make_message(make_error(errc::outcome_unknown));
       },
+      [](call_result::not_yet) { return caf::message{}; },
     },
     outcome);
-  answer.is_error = !call_succeeded(answer.values);
-  if (answer.is_error && !std::holds_alternative<turn_failure>(outcome)
+  const bool is_error = !call_succeeded(values);
+  if (is_error && !std::holds_alternative<turn_failure>(outcome)
       && !std::holds_alternative<call_result::instance_ends>(outcome))
     meter_->count_error();
-  reply(std::move(answer), held);
+  return call_answer{std::move(values), held, is_error};
 }
 
 } // namespace paxtor::detail

@@ -88,7 +88,8 @@ durable_core::durable_core(durable_actor& self, durable_setup setup,
       mistakes_{net::logger{start.node}, instance_->key(), start.type},
       meter_(start.meters->at(start.type)),
       turns_(*this, instance_of(*instance_, *setup_.options, start)),
-      courier_(self, *this, start) {
+      courier_(self, *this, start),
+      tracer_(start, instance_->key()) {
   instance_->set_alarm_ms(turns_.instance().first_alarm_ms());
   if (const auto& cell = start.state; instance_->is_woken() && cell.extension) {
     const auto due_ms =
@@ -115,7 +116,9 @@ caf::behavior durable_core::own_handlers() {
       courier_.on_job_ended(ended);
       settle_soon();
     },
-    [this](net::forget_key_atom, const std::string& hint) { turns_.forget(hint); },
+    [this](net::forget_key_atom, const std::string& hint) { on_hint(hint); },
+    [this](actors::return_waiters_atom) { with_waiters(&session::waiting_calls::return_all); },
+    [this](wait_timer_atom) { settle_waiters(); },
     [this](alarm_timer_atom, std::uint64_t number) {
       if (number != timer_number_)
         return;
@@ -140,6 +143,7 @@ caf::behavior durable_core::make_behavior() {
       quit(std::move(exit.reason));
   });
   self_->set_exception_handler([this](caf::scheduled_actor*, std::exception_ptr& thrown) {
+    const trace_scope traced{tracer_.of_turn()};
     return mistakes_.report(caf::sec::runtime_error,
                             "threw an exception: " + text_of_exception(thrown));
   });
@@ -203,8 +207,13 @@ caf::behavior durable_core::intercepted_handlers() {
 }
 
 void durable_core::after_message() {
+  if (!fatal_ && has_waiters())
+    with_waiters(&session::waiting_calls::after_turn);
   if (fatal_)
     std::rethrow_exception(std::exchange(fatal_, nullptr));
+  tracer_.end_turn();
+  if (tracer_.has_open_spans())
+    tracer_.on_saves(turns_.instance().awaited_save(), turns_.instance().progress().committed);
   if (turns_.wants_settle())
     settle_soon();
   catch_up_if_due();
@@ -250,6 +259,10 @@ void durable_core::free_state() {
 }
 
 void durable_core::break_promises(const caf::error& why) {
+  if (const auto room = std::exchange(waiters_, nullptr))
+    room->calls.return_all();
+  if (tracer_.has_open_spans())
+    tracer_.fail_all(describe(why));
   for (auto& [id, held] : std::exchange(held_, {})) {
     if (!held.promise.pending())
       continue;
@@ -309,12 +322,13 @@ void durable_core::settle() {
       && !turns_.instance().closing())
     return run_postponed_function();
   turns_.settle();
+  settle_waiters();
   if (postpones_function() && !rows().has_messages())
     instance_->retire();
   instance_->set_alarm_ms(turns_.instance().first_alarm_ms());
   // The result of a job is only in memory, so passivation would lose it.
   const bool keeps_results = courier_.keep_needed_results();
-  instance_->set_awaits_replies(keeps_results || turns_.is_busy());
+  instance_->set_awaits_replies(keeps_results || turns_.is_busy() || has_waiters());
   if (!keeps_results && !rows().runs_jobs())
     instance_->end_jobs();
   if (turns_.instance().closing() && turns_.may_exit(actors::boot_now()))

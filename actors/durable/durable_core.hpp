@@ -27,9 +27,11 @@
 #include "actors/durable/courier.hpp"
 #include "actors/durable/request_timer.hpp"
 #include "actors/durable/save_messages.hpp"
+#include "actors/durable/turn_tracer.hpp"
 #include "actors/durable/value_format.hpp"
 #include "libpaxtor/session/durable/turn_runner.hpp"
 #include "libpaxtor/session/durable/unknown_data.hpp"
+#include "libpaxtor/session/durable/waiting_calls.hpp"
 #include "net/caf/durable/handler_call.hpp"
 #include "net/caf/runtime/open_request.hpp"
 #include "net/caf/runtime/weak_timer.hpp"
@@ -38,6 +40,9 @@ namespace paxtor::detail {
 
 /// An instance to itself, and then to its behavior, where only a catch-all takes it.
 using catch_all_probe_atom = atom<"pxCatchAll">;
+
+/// An instance to itself: one of its waiting calls is due.
+using wait_timer_atom = atom<"pxWaitDue">;
 
 /// Throws state_error if the change was refused.
 void require(const session::row_refusal& refusal);
@@ -66,6 +71,7 @@ public:
   void note_edit();
   void erase();
   void after_save(std::function<void()> action);
+  [[nodiscard]] caf::error not_yet();
   void set_fallback(caf::behavior handlers) { fallback_ = std::move(handlers); }
   void on_alarm(std::function<void(wall_time)> handler);
   void on_alarm(const std::string& kind, named_alarm_handler handler);
@@ -92,6 +98,11 @@ public:
   /// returned, as in net::handler_call. ERRORS: no handler takes them. It throws what that throws.
   [[nodiscard]] result<std::optional<caf::message>> call_handler(caf::message values,
                                                                  const once* key);
+  [[nodiscard]] actors::turn_tracer& tracer() { return tracer_; }
+  /// Since when the current message has been in the mailbox. None: that is not known.
+  [[nodiscard]] std::optional<actors::request_timer::moment> queued_since() const {
+    return request_timer_.waits_since();
+  }
   /// Call it in the `catch` around the user's code.
   [[nodiscard]] session::turn_failure caught(std::string subject);
   [[nodiscard]] caf::error error_of(const session::turn_failure& failure) const;
@@ -111,6 +122,25 @@ private:
     /// It has been counted as an error already.
     bool is_error = false;
     std::optional<actors::request_timer::handled_request> timed{};
+  };
+
+  /// What a run of a call has come to.
+  struct call_answer {
+    caf::message values;
+    std::optional<session::reply_id> held{};
+    bool is_error = false;
+  };
+  /// Runs a call whose promise is made. None: its handler has said "not yet".
+  using call_runner = std::function<std::optional<call_answer>()>;
+  struct json_call;
+  class waiting_call;
+
+  /// Few instances have waiting calls.
+  struct waiting_room {
+    session::waiting_calls calls;
+    net::weak_timer timer{};
+    /// For when the earliest timer is set.
+    std::optional<time_point> timer_at{};
   };
 
   // -- durable_core.cpp: the actor's life, its value and its saves --------------------------------
@@ -180,6 +210,12 @@ private:
   /// Runs the message, and measures its time.
   void on_message(net::handler_call& call);
   void on_plain_message(net::handler_call& call);
+  [[nodiscard]] session::incoming_call describe_message(const net::content& message) const;
+  /// The reply to a request that no handler has answered. REQUIRES: the instance goes on.
+  [[nodiscard]] caf::message reply_without_handler(const session::incoming_call& incoming,
+                                                   const session::call_result& result);
+  /// Names the span of the current turn, if it has one.
+  void describe_span(const net::message_shape& shape, const std::optional<caf::message>& reply);
   [[nodiscard]] std::variant<session::call_reply, session::turn_failure>
   run_handler(net::handler_call& call, bool has_key);
   void on_delivery(net::handler_call& call);
@@ -195,6 +231,26 @@ private:
 
   // -- durable_calls.cpp: calls with JSON ---------------------------------------------------------
   void on_json_call(net::handler_call& call);
+  /// None: its handler has said "not yet".
+  [[nodiscard]] std::optional<call_answer> run_json_call(const json_call& call);
+
+  // -- durable_waiters.cpp: calls that wait (C20) -------------------------------------------------
+  [[nodiscard]] trace_context trace_of_request() const {
+    return terms_.notes ? trace_context{terms_.notes->trace} : trace_context{};
+  }
+  /// The caller of the current request waits if its handler says "not yet".
+  [[nodiscard]] bool asks_to_wait() const;
+  void on_waiting_request(net::handler_call& call);
+  [[nodiscard]] std::optional<call_answer> run_request(const caf::message& values,
+                                                       const session::incoming_call& incoming,
+                                                       const trace_context& trace);
+  /// Takes the current request. `shape` is that of its handler's message.
+  void add_waiter(const net::message_shape& shape, call_runner run);
+  void on_hint(const std::string& hint);
+  /// Calls `action` with the waiting calls, if there are any, and sees that they are woken in time.
+  void with_waiters(const std::function<void(session::waiting_calls&)>& action);
+  void settle_waiters();
+  [[nodiscard]] bool has_waiters() const { return waiters_ && !waiters_->calls.empty(); }
 
   // -- the courier's ------------------------------------------------------------------------------
   [[nodiscard]] std::variant<session::message_answer, session::turn_failure>
@@ -203,10 +259,14 @@ private:
   }
   [[nodiscard]] session::turn_result run_answer(const session::outgoing_message& message,
                                                 const blob& answer) override {
+    const actors::turn_tracer::run traced{tracer_, courier::trace_of_answer(message),
+                                          span_kind::answer};
     return run_timed("an answer", [&] { return courier_.run_answer(message, answer); });
   }
   [[nodiscard]] session::turn_result run_no_answer(const session::outgoing_message& message,
                                                    bool may_have_run) override {
+    const actors::turn_tracer::run traced{tracer_, courier::trace_of_answer(message),
+                                          span_kind::answer};
     return run_timed("an answer", [&] { return courier_.run_no_answer(message, may_have_run); });
   }
   [[nodiscard]] bool recall_job(const std::string& id) override { return courier_.recall_job(id); }
@@ -233,6 +293,7 @@ private:
   std::shared_ptr<actors::type_meter> meter_;
   session::turn_runner turns_;
   courier courier_;
+  actors::turn_tracer tracer_;
   session::unknown_data unknown_;
   /// The user's struct, which `self_` owns. The codec is null if that needs a JSON tree.
   void* struct_ = nullptr;
@@ -258,7 +319,10 @@ private:
 
   // Replies.
   std::map<session::reply_id, held_reply> held_;
-  /// These two are of the message whose handler runs.
+  std::unique_ptr<waiting_room> waiters_;
+  bool is_running_waiters_ = false;
+  /// These are of the message whose handler runs.
+  session::call_terms terms_;
   actors::type_meter::clock::time_point handler_began_{};
   net::answer_path answer_path_;
   actors::request_timer request_timer_;

@@ -37,10 +37,16 @@ void durable_core::on_message(net::handler_call& call) {
   const bool is_request = self_->current_message_id().is_request();
   handler_began_ = actors::type_meter::clock::now();
   std::optional<actors::request_timer::moment> arrived;
-  if (const auto noted = std::exchange(instance_->request_arrival(), {});
-      is_request && noted != time_point{})
-    arrived.emplace(noted.time_since_epoch());
+  if (auto noted = std::exchange(instance_->current_request(), {});
+      is_request && noted.arrived != time_point{}) {
+    arrived.emplace(noted.arrived.time_since_epoch());
+    terms_ = std::move(noted.terms);
+  } else {
+    terms_ = {};
+  }
   request_timer_.begin(handler_began_, arrived, net::message_shape{call.message});
+  if (terms_.notes)
+    request_timer_.set_trace(trace_of_request());
   if (call.message.match_elements<delivery_atom, std::string>())
     on_delivery(call);
   else if (call.message.match_elements<actors::message_order_atom, std::string>())
@@ -48,6 +54,8 @@ void durable_core::on_message(net::handler_call& call) {
   else if (call.message
              .match_elements<actors::json_call_atom, std::string, std::string, std::string>())
     on_json_call(call);
+  else if (asks_to_wait())
+    on_waiting_request(call);
   else
     on_plain_message(call);
   // With CAF 1.x, exit and down messages come here too, and match no handler.
@@ -56,6 +64,9 @@ void durable_core::on_message(net::handler_call& call) {
   const auto now = actors::type_meter::clock::now();
   const auto time = now - handler_began_;
   record_if_slow(request_timer_.end_handler(now), now);
+  // Its first try has been counted.
+  if (asks_to_wait())
+    return;
   instance_->count_handled();
   meter_->count_handler(time);
   if (is_request && call.reply)
@@ -64,62 +75,75 @@ void durable_core::on_message(net::handler_call& call) {
 
 // -- requests and one-way messages ----------------------------------------------------------------
 
+session::incoming_call durable_core::describe_message(const net::content& message) const {
+  session::incoming_call incoming{self_->current_message_id().is_request()
+                                    ? session::turn_cause::request
+                                    : session::turn_cause::one_way_message};
+  if (!message.empty() && message.match_element<once>(0)) {
+    const auto& key = message.get_as<once>(0);
+    incoming.key = {key.key, key.expires_ms};
+    if (!turns_.instance().is_drawn(key.key)) {
+      const auto lasting = net::lasting_hash_of(self_->system(), message, 1);
+      incoming.key->request = {net::build_hash(self_->system()), net::content_hash(message, 1),
+                               lasting.form, lasting.content};
+    }
+  }
+  return incoming;
+}
+
+caf::message durable_core::reply_without_handler(const session::incoming_call& incoming,
+                                                 const session::call_result& result) {
+  using session::call_result;
+  const auto key = incoming.key ? incoming.key->text : std::string{};
+  return std::visit(
+    paxos::overloaded{
+      [](call_result::handled) { return caf::message{}; },
+      [&](const call_result::repeated& repeat) {
+        if (repeat.differs && !std::exchange(warned_of_reused_key_, true))
+          mistakes_.log.warn("two different requests have one idempotency key, so the second did "
+                             "not run: give each its own, and set durable_options::transactional",
+                             {{"name", instance_->key()}, {"key", key}});
+        return unpacked(repeat.reply);
+      },
+      [&](session::call_refusal refusal) { return caf::make_message(error_of(refusal, key)); },
+      [&](const session::turn_failure& failure) { return caf::make_message(error_of(failure)); },
+      [](call_result::instance_ends) {
+        return caf::make_message(make_error(errc::outcome_unknown));
+      },
+      [](call_result::not_yet) { return caf::make_message(net::handler_says_not_yet()); },
+    },
+    result.outcome);
+}
+
 void durable_core::on_plain_message(net::handler_call& call) {
   using session::call_result;
   const auto& element = *self_->current_mailbox_element();
   const bool is_request = element.mid.is_request();
-  session::incoming_call incoming{is_request ? session::turn_cause::request
-                                             : session::turn_cause::one_way_message};
-  if (!call.message.empty() && call.message.match_element<once>(0)) {
-    const auto& key = call.message.get_as<once>(0);
-    incoming.key = {key.key, key.expires_ms};
-    if (!turns_.instance().is_drawn(key.key)) {
-      const auto lasting = net::lasting_hash_of(self_->system(), call.message, 1);
-      incoming.key->request = {net::build_hash(self_->system()), net::content_hash(call.message, 1),
-                               lasting.form, lasting.content};
-    }
-  }
+  const auto incoming = describe_message(call.message);
   const auto handler = [&] { return run_handler(call, incoming.key.has_value()); };
-  const auto [outcome, held] = turns_.on_call(incoming, std::cref(handler));
+  const auto result = turns_.on_call(incoming, std::cref(handler));
+  const auto& [outcome, held] = result;
 
-  const auto key = [&incoming] { return incoming.key ? incoming.key->text : std::string{}; };
-  const auto reply_with = [&](caf::message values) {
+  if (!std::holds_alternative<call_result::handled>(outcome)) {
     call.outcome = net::handler_call::status::handled;
     call.reply.reset();
+    auto values = reply_without_handler(incoming, result);
+    if (const auto* refusal = std::get_if<session::call_refusal>(&outcome);
+        refusal != nullptr && !is_request) {
+      if (*refusal != session::call_refusal::closing)
+        warn("a durable singleton dropped a message", describe(values.get_as<caf::error>(0)));
+      else if (is_from_others(element, *self_))
+        instance_->count_refused();
+    }
     // An error would end the sender of a message that is no request.
-    if (is_request || !values.match_elements<caf::error>())
+    if (!std::holds_alternative<call_result::instance_ends>(outcome)
+        && (is_request || !values.match_elements<caf::error>()))
       call.reply = std::move(values);
-  };
-  std::visit(paxos::overloaded{
-               [](call_result::handled) {},
-               [&](const call_result::repeated& repeat) {
-                 if (repeat.differs && !std::exchange(warned_of_reused_key_, true))
-                   mistakes_.log.warn(
-                     "two different requests have one idempotency key, so the second did "
-                     "not run: give each its own, and set durable_options::transactional",
-                     {{"name", instance_->key()}, {"key", key()}});
-                 reply_with(unpacked(repeat.reply));
-               },
-               [&](session::call_refusal refusal) {
-                 auto error = error_of(refusal, key());
-                 if (!is_request && refusal != session::call_refusal::closing)
-                   warn("a durable singleton dropped a message", describe(error));
-                 else if (!is_request && is_from_others(element, *self_))
-                   instance_->count_refused();
-                 reply_with(caf::make_message(std::move(error)));
-               },
-               [&](const session::turn_failure& failure) {
-                 reply_with(caf::make_message(error_of(failure)));
-               },
-               [&](call_result::instance_ends) {
-                 call.outcome = net::handler_call::status::handled;
-                 call.reply.reset();
-               },
-             },
-             outcome);
+  }
 
   const bool is_error = call.reply && call.reply->match_elements<caf::error>();
-  if (is_error && !std::holds_alternative<session::turn_failure>(outcome))
+  if (is_error && !std::holds_alternative<session::turn_failure>(outcome)
+      && !std::holds_alternative<call_result::not_yet>(outcome))
     meter_->count_error();
   if (held && has_receiver(element, call.reply))
     reply({self_->make_response_promise(), *std::exchange(call.reply, std::nullopt), handler_began_,
@@ -129,6 +153,9 @@ void durable_core::on_plain_message(net::handler_call& call) {
 
 auto durable_core::run_handler(net::handler_call& call, bool has_key)
   -> std::variant<session::call_reply, session::turn_failure> {
+  const actors::turn_tracer::run traced{tracer_, trace_of_request(), span_kind::request,
+                                        queued_since()};
+  const auto shape = terms_.notes ? net::message_shape{call.message} : net::message_shape{};
   if (auto refusal = has_key ? admit_keyed_message() : std::nullopt)
     return session::turn_failure{session::turn_failure::kind::no_handler, std::move(refusal->text)};
   auto& element = *self_->current_mailbox_element();
@@ -154,6 +181,7 @@ auto durable_core::run_handler(net::handler_call& call, bool has_key)
   } catch (...) {
     failure = caught(types());
   }
+  describe_span(shape, call.reply);
   // The gate answers unless the handler has taken the sender, and the gate's errors are true.
   if (element.sender)
     answer_path_.set_has_changed(false);
@@ -165,6 +193,22 @@ auto durable_core::run_handler(net::handler_call& call, bool has_key)
     call.reply.reset();
   return session::call_reply{has_receiver(element, call.reply),
                              has_key ? packed(call.reply) : std::nullopt};
+}
+
+void durable_core::describe_span(const net::message_shape& shape,
+                                 const std::optional<caf::message>& reply) {
+  auto* const described = tracer_.span_of_turn();
+  if (described == nullptr)
+    return;
+  described->is_not_yet = turns_.is_not_yet();
+  // A request that waits would make such a span after each change of its key.
+  if (described->is_not_yet && is_running_waiters_)
+    return tracer_.drop_span_of_turn();
+  if (described->name.empty())
+    described->name = shape.text(self_->system());
+  if (!described->is_not_yet && reply && reply->match_elements<caf::error>()
+      && reply->get_as<caf::error>(0))
+    described->error = describe(reply->get_as<caf::error>(0));
 }
 
 caf::error durable_core::error_of(session::call_refusal refusal, const std::string& key) const {
@@ -272,8 +316,10 @@ void durable_core::record_if_slow(std::optional<actors::request_timer::handled_r
   if (!request)
     return;
   request->times.save = now - request->handler_ended;
-  if (meter_->is_slow(request->times))
-    meter_->record_slow(instance_->key(), request->shape.text(self_->system()), request->times);
+  if (!meter_->is_slow(request->times))
+    return;
+  const trace_scope traced{request->trace ? *request->trace : trace_context{}};
+  meter_->record_slow(instance_->key(), request->shape.text(self_->system()), request->times);
 }
 
 void durable_core::send_reply(session::reply_id id) {

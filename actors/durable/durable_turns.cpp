@@ -9,6 +9,7 @@
 #include "actors/durable/durable_core.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
 #include "net/caf/bytes/user_content.hpp"
+#include "net/caf/runtime/error_marks.hpp"
 #include "net/caf/runtime/instance_traffic.hpp"
 
 namespace paxtor::detail {
@@ -59,6 +60,7 @@ void require(const session::row_refusal& refusal) {
 
 void durable_core::note_change() {
   answer_path_.set_has_changed(true);
+  turns_.on_change();
   settle_soon();
 }
 
@@ -89,6 +91,11 @@ state_room durable_core::room() const {
 void durable_core::after_save(std::function<void()> action) {
   if (!action)
     return;
+  if (const auto trace = current_trace())
+    action = [trace, untraced = std::move(action)] {
+      const trace_scope traced{trace};
+      untraced();
+    };
   actions_.emplace_hint(actions_.end(), turns_.after_save(), std::move(action));
   settle_soon();
 }
@@ -138,10 +145,12 @@ result<std::optional<caf::message>> durable_core::call_handler(caf::message valu
   const auto began = actors::type_meter::clock::now();
   try {
     auto returned = dispatch();
-    request_timer_.on_part(shape, actors::type_meter::clock::now() - began);
+    request_timer_.on_part(shape, actors::type_meter::clock::now() - began, tracer_.of_turn());
+    describe_span(shape, returned ? *returned : std::nullopt);
     return returned;
   } catch (...) {
-    request_timer_.on_part(shape, actors::type_meter::clock::now() - began);
+    request_timer_.on_part(shape, actors::type_meter::clock::now() - began, tracer_.of_turn());
+    describe_span(shape, std::nullopt);
     throw;
   }
 }
@@ -159,9 +168,7 @@ std::optional<problem> durable_core::admit_keyed_message() {
 std::optional<problem> durable_core::find_catch_all() {
   if (catch_all_ == catch_all::unknown) {
     // A catch-all that delegates or makes a promise must not answer the current request.
-    auto& element = *self_->current_mailbox_element();
-    auto sender = std::exchange(element.sender, nullptr);
-    const auto id = std::exchange(element.mid, caf::make_message_id());
+    const net::hidden_sender hidden{*self_->current_mailbox_element()};
     auto probe = caf::make_message(catch_all_probe_atom::value);
     catch_all_ = catch_all::probing;
     try {
@@ -170,8 +177,6 @@ std::optional<problem> durable_core::find_catch_all() {
     } catch (...) {
       catch_all_ = catch_all::present;
     }
-    element.sender = std::move(sender);
-    element.mid = id;
   }
   if (catch_all_ == catch_all::absent)
     return std::nullopt;
@@ -208,6 +213,7 @@ session::turn_result durable_core::run_timed(const char* subject,
 }
 
 void durable_core::keep_requests() {
+  tracer_.end_turn();
   // CAF would run the handler of a `.then` without asking.
   net::intercept_responses(*self_, [this](const caf::behavior& handlers) {
     return net::intercept(handlers, [this, inner = handlers](net::handler_call& call) mutable {
@@ -320,6 +326,8 @@ caf::error durable_core::error_of(const turn_failure& failure) const {
       return make_error(errc::invalid, "in " + singleton + ", " + failure.why);
     case turn_failure::kind::refusal:
       return refusal_;
+    case turn_failure::kind::not_yet:
+      return net::handler_says_not_yet();
     case turn_failure::kind::limit:
       break;
   }
@@ -329,6 +337,8 @@ caf::error durable_core::error_of(const turn_failure& failure) const {
 
 void durable_core::count_failure(std::string text) {
   meter_->count_error();
+  if (const auto trace = current_trace())
+    text += " (trace " + trace.trace_id() + ")";
   instance_->note_failed_handler(std::move(text), wall_time{std::chrono::milliseconds{now_ms()}});
 }
 
@@ -343,6 +353,9 @@ void durable_core::warn(const std::string& text, const std::string& why) const {
 
 void durable_core::on_turn_undone(turn_cause cause, const turn_failure& failure) {
   thrown_ = nullptr;
+  const trace_scope traced{tracer_.of_turn()};
+  if (auto* const failed = tracer_.span_of_turn())
+    failed->error = failure.why;
   auto text = text_of_failure(cause, failure);
   // Callers are told of a limit or a refusal, and either would flood the log.
   const bool is_limit = failure.what == turn_failure::kind::limit && cause == turn_cause::request;
@@ -355,6 +368,9 @@ void durable_core::on_turn_undone(turn_cause cause, const turn_failure& failure)
 }
 
 void durable_core::on_fatal_turn(turn_cause cause, const turn_failure& failure) {
+  const trace_scope traced{tracer_.of_turn()};
+  if (auto* const failed = tracer_.span_of_turn())
+    failed->error = failure.why;
   count_failure(text_of_failure(cause, failure));
   // CAF then calls the actor's exception handler, and tells the caller.
   fatal_ = thrown_ ? thrown_ : std::make_exception_ptr(state_error{failure.code, failure.why});

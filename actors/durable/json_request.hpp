@@ -37,6 +37,8 @@ struct json_request {
   /// Empty: none. The call is then not sent again once it may have run.
   std::string idempotency_key{};
   std::chrono::milliseconds timeout = usual_call_timeout;
+  /// The value of the header. An invalid one is ignored.
+  std::string traceparent{};
 };
 
 /// Null for a blank text. ERRORS: it is too long, too deep, or not JSON.

@@ -46,7 +46,24 @@ void send_hint(const caf::strong_actor_ptr& target, std::string hint, net::execu
                     context);
 }
 
+std::string hint_to_end_wait(const session::call_notes& notes) {
+  return std::string{session::end_wait_prefix} + std::to_string(notes.wait_ticket);
+}
+
 } // namespace
+
+std::shared_ptr<const session::call_notes> notes_with(const trace_context& trace) {
+  return trace
+           ? std::make_shared<const session::call_notes>(session::call_notes{trace.traceparent()})
+           : nullptr;
+}
+
+session::call_notes notes_for_wait(const std::shared_ptr<const session::call_notes>& first,
+                                   time_point since) {
+  thread_local std::random_device random;
+  return {first ? first->trace : std::string{},
+          std::uniform_int_distribution<std::uint64_t>{1}(random), since};
+}
 
 session::once_caller::step step_after_reply(session::once_caller& rules, const caf::error& error,
                                             bool caller_waits) {
@@ -55,6 +72,10 @@ session::once_caller::step step_after_reply(session::once_caller& rules, const c
     return session::once_caller::on_reply_lost();
   if (mark == net::error_mark::no_room_for_key)
     return rules.on_no_room(net::deadline_now(), caller_waits);
+  if (mark == net::error_mark::not_yet)
+    return rules.on_not_yet(net::deadline_now(), caller_waits);
+  if (mark == net::error_mark::wait_timed_out || mark == net::error_mark::too_many_waiters)
+    return rules.on_wait_ended(net::deadline_now(), code_of(error), caller_waits);
   return rules.on_reply(net::deadline_now(), code_of(error), caller_waits);
 }
 
@@ -74,8 +95,10 @@ std::string once_relay::expect(caf::strong_actor_ptr target, const term* singlet
   if (keyless_caller != 0)
     keyless_calls_[keyless_caller] = keys_.number_of(key);
   calls_.emplace_hint(calls_.end(), keys_.number_of(key),
-                      call{std::move(target), session::once_caller{net::deadline_now() + timeout},
-                           keyless_caller != 0 ? key : ""});
+                      call{.target = std::move(target),
+                           .rules = session::once_caller{net::deadline_now() + timeout},
+                           .unsent_key = keyless_caller != 0 ? key : "",
+                           .notes = notes_with(current_trace())});
   return key;
 }
 
@@ -103,17 +126,44 @@ caf::mailbox_element_ptr once_relay::make_post(caf::message request,
   return net::make_element(ctrl(), id_of_try(id), std::move(request));
 }
 
-void once_relay::ask(const caf::strong_actor_ptr& target, caf::message request,
-                     session::call_deadline deadline, std::function<void(caf::message)> done) {
+std::uint64_t once_relay::ask(const caf::strong_actor_ptr& target, caf::message request,
+                              session::call_terms terms, std::function<void(caf::message)> done) {
   std::unique_lock guard{mutex_};
   if (closed_) {
     guard.unlock();
-    return done(caf::make_message(make_error(errc::not_joined, "this node has left the cluster")));
+    done(caf::make_message(make_error(errc::not_joined, "this node has left the cluster")));
+    return 0;
   }
   const auto id = ++last_post_ | post_id_mark;
-  posts_.emplace_hint(posts_.end(), id, open_post{std::move(done), deadline, true});
+  posts_.emplace_hint(posts_.end(), id, open_post{std::move(done), std::move(terms), true});
   guard.unlock();
   target->enqueue(net::make_element(ctrl(), id_of_try(id), std::move(request)), nullptr);
+  return id;
+}
+
+// The hint finds a try that the instance has. One that is still in its handle is late from now on.
+void once_relay::end_wait_of_try(const caf::strong_actor_ptr& target, std::uint64_t number) {
+  std::unique_lock guard{mutex_};
+  const auto posted = posts_.find(number);
+  if (posted == posts_.end() || !posted->second.terms.notes)
+    return;
+  auto& terms = posted->second.terms;
+  terms.deadline = {net::deadline_now()};
+  auto hint = hint_to_end_wait(*terms.notes);
+  guard.unlock();
+  send_hint(target, std::move(hint), nullptr);
+}
+
+void once_relay::end_wait_of_call(std::uint64_t number) {
+  std::unique_lock guard{mutex_};
+  const auto open = calls_.find(number);
+  if (open == calls_.end())
+    return;
+  open->second.rules.end_wait(net::deadline_now());
+  const auto target = open->second.target;
+  auto hint = hint_to_end_wait(*open->second.notes);
+  guard.unlock();
+  send_hint(target, std::move(hint), nullptr);
 }
 
 bool once_relay::on_post_reply(std::uint64_t id, caf::message& reply) {
@@ -137,14 +187,16 @@ void once_relay::take(caf::mailbox_element_ptr element, net::executor* context) 
     send_try(element->content().get_as<std::uint64_t>(1), context);
 }
 
-session::call_deadline once_relay::deadline_of(caf::message_id id) {
+session::call_terms once_relay::terms_of(caf::message_id id) {
   const std::lock_guard guard{mutex_};
   if ((id.integer_value() & post_id_mark) != 0) {
     const auto posted = posts_.find(id.request_id().integer_value() & ~net::call_id_mark);
-    return posted != posts_.end() ? posted->second.deadline : session::call_deadline{};
+    return posted != posts_.end() ? posted->second.terms : session::call_terms{};
   }
   const auto open = calls_.find(id.integer_value() & call_number_mask);
-  return {open != calls_.end() ? open->second.rules.deadline() : session::no_deadline};
+  if (open == calls_.end())
+    return {};
+  return {{open->second.rules.deadline()}, open->second.notes};
 }
 
 caf::actor_id once_relay::caller_of(caf::message_id id) {
@@ -215,9 +267,22 @@ void once_relay::on_reply(caf::mailbox_element& element, net::executor* context)
     return;
   auto& open = found->second;
   const bool caller_waits = open.caller && !net::has_ended(open.caller.get());
+  const bool has_waited = open.rules.waits_since().has_value();
   const auto step = step_after_reply(open.rules, error, caller_waits);
   if (const auto* retry = std::get_if<session::once_caller::retry>(&step)) {
     ++open.try_number;
+    if (const auto since = open.rules.waits_since(); since && !has_waited) {
+      open.notes = std::make_shared<const session::call_notes>(notes_for_wait(open.notes, *since));
+      const auto caller = open.caller;
+      const auto notes = open.notes;
+      guard.unlock();
+      // Otherwise a poller that has ended would still take a job.
+      net::watch_end(caller, notes.get(), [this, weak = caf::weak_actor_ptr{ctrl()}, number] {
+        if (const auto alive = weak.lock())
+          end_wait_of_call(number);
+      });
+      return send_try(number, context);
+    }
     auto hints = no_room && open.unsent_key.empty()
                    ? keys_.hints_around(open.request.get_as<once>(0).key)
                    : std::vector<std::string>{};
@@ -232,6 +297,10 @@ void once_relay::on_reply(caf::mailbox_element& element, net::executor* context)
   const auto done = std::move(calls_.extract(found).mapped());
   guard.unlock();
   send_hint(done.target, std::move(hint), context);
+  if (has_waited && done.caller)
+    net::forget_end(done.caller, done.notes.get());
+  if (std::holds_alternative<session::once_caller::report_timeout>(step))
+    reply = caf::make_message(net::wait_timed_out());
   if (std::holds_alternative<session::once_caller::report_unknown>(step))
     give_up(done, "its last try failed (" + describe(error) + ")", context);
   else if (done.caller)

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <string>
 
@@ -16,6 +17,7 @@
 #include <caf/message_id.hpp>
 
 #include <paxtor/errc.hpp>
+#include <paxtor/trace.hpp>
 
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/session/durable/drawn_keys.hpp"
@@ -28,6 +30,11 @@ namespace paxtor::actors {
 /// Tells `rules` how a try has ended. `error` is empty if its reply has values.
 [[nodiscard]] session::once_caller::step
 step_after_reply(session::once_caller& rules, const caf::error& error, bool caller_waits);
+/// The notes of a call that has `trace`. Null: it has none.
+[[nodiscard]] std::shared_ptr<const session::call_notes> notes_with(const trace_context& trace);
+/// C20: the notes for the further tries of a call that has had `first`, with a new ticket.
+[[nodiscard]] session::call_notes
+notes_for_wait(const std::shared_ptr<const session::call_notes>& first, time_point since);
 /// errc::outcome_unknown. `why` is as in "its last try failed".
 [[nodiscard]] caf::error may_have_been_done(const std::string& why);
 
@@ -53,13 +60,15 @@ public:
   /// The same, but the caller must deliver or refuse the request. Null: the node has left.
   [[nodiscard]] caf::mailbox_element_ptr make_post(caf::message request,
                                                    std::function<void(caf::message)> done);
-  /// As `post`, for a caller that is no actor. The try has a deadline, and `done` is also called if
-  /// the node leaves.
-  void ask(const caf::strong_actor_ptr& target, caf::message request,
-           session::call_deadline deadline, std::function<void(caf::message)> done);
+  /// As `post`, for a caller that is no actor. The try has terms, and `done` is also called if the
+  /// node leaves. Returns the number of the try.
+  std::uint64_t ask(const caf::strong_actor_ptr& target, caf::message request,
+                    session::call_terms terms, std::function<void(caf::message)> done);
+  /// C20: the caller of such a try, which waits at `target`, has hung up. Its reply still comes.
+  void end_wait_of_try(const caf::strong_actor_ptr& target, std::uint64_t number);
 
   void take(caf::mailbox_element_ptr element, net::executor* context) override;
-  [[nodiscard]] session::call_deadline deadline_of(caf::message_id id) override;
+  [[nodiscard]] session::call_terms terms_of(caf::message_id id) override;
   /// The actor that waits for the reply to this try. 0: none does, as for a `post`.
   [[nodiscard]] caf::actor_id caller_of(caf::message_id id);
 
@@ -83,11 +92,12 @@ private:
     /// A part of each try's message id. CAF 0.17 may answer a try twice, and a second retry could
     /// still wait in its handle when the call is closed.
     std::uint8_t try_number = 0;
+    std::shared_ptr<const session::call_notes> notes{};
   };
 
   struct open_post {
     std::function<void(caf::message)> done;
-    session::call_deadline deadline{};
+    session::call_terms terms{};
     bool outlives_node = false;
   };
 
@@ -98,6 +108,8 @@ private:
   void on_request(caf::mailbox_element& element, net::executor* context);
   void on_reply(caf::mailbox_element& element, net::executor* context);
   void send_try(std::uint64_t number, net::executor* context);
+  /// C20: the caller of a waiting call has ended.
+  void end_wait_of_call(std::uint64_t number);
   void retry_after(std::uint64_t number, duration pause);
   static void give_up(const call& open, const std::string& why, net::executor* context);
 

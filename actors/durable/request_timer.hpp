@@ -5,8 +5,11 @@
 
 #include <algorithm>
 #include <chrono>
+#include <memory>
 #include <optional>
 #include <utility>
+
+#include <paxtor/trace.hpp>
 
 #include "actors/common/type_meter.hpp"
 #include "net/caf/durable/message_shape.hpp"
@@ -27,6 +30,8 @@ public:
     /// Without the save, which begins at `handler_ended`.
     request_times times{};
     moment handler_ended{};
+    /// Null: it has no trace.
+    std::shared_ptr<const trace_context> trace{};
   };
 
   void on_started(moment began, moment now) {
@@ -47,11 +52,23 @@ public:
   }
 
   /// A JSON call wraps one message of the user's, and a delivery several. The slowest names it.
-  void on_part(const net::message_shape& shape, std::chrono::nanoseconds time) {
+  void on_part(const net::message_shape& shape, std::chrono::nanoseconds time,
+               const trace_context& trace = {}) {
     if (open_ && time >= slowest_part_) {
       slowest_part_ = time;
       open_->shape = shape;
+      set_trace(trace);
     }
+  }
+
+  void set_trace(const trace_context& trace) {
+    if (open_)
+      open_->trace = trace ? std::make_shared<const trace_context>(trace) : nullptr;
+  }
+
+  /// When the open request has arrived, or the start that it has waited for has begun.
+  [[nodiscard]] std::optional<moment> waits_since() const {
+    return open_ ? std::optional{began_ - open_->times.mailbox - open_->times.start} : std::nullopt;
   }
 
   /// None if it has been called since `begin`.

@@ -14,6 +14,7 @@
 #include <caf/message.hpp>
 
 #include <paxtor/message_type.hpp>
+#include <paxtor/trace.hpp>
 
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/session/durable/delivery.hpp"
@@ -68,6 +69,7 @@ struct job_ended {
   std::string id;
   std::string name;
   result<caf::message> outcome = problem{};
+  trace_context trace{};
 };
 
 /// An operator's program -> instance: (message_order_atom, a session::message_order from
@@ -77,6 +79,8 @@ using message_order_atom = detail::atom<"pxMsgOrder">;
 using level_atom = detail::atom<"pxLevel">;
 /// Host -> an instance that its wake time has started, ahead of the first caller's messages.
 using has_caller_atom = detail::atom<"pxCaller">;
+/// Host -> an instance whose handles are closed for a hand-over (C20).
+using return_waiters_atom = detail::atom<"pxUnwait">;
 /// Test kit -> host -> its durable instances: the time of day has jumped.
 using time_moved_atom = detail::atom<"pxTimeMove">;
 

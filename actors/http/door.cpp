@@ -125,6 +125,10 @@ caf::error door::serve_all(const actors::plan& what) {
   options.counts = counts_;
   options.refuse_calls = [this] { refuses_calls_ = true; };
   options.end_calls = [this] { end_calls(); };
+  options.end_waits = [this] {
+    if (caller_)
+      caller_->end_waits();
+  };
   return start_server("paxtor.http", std::move(options), server_);
 }
 
@@ -220,7 +224,13 @@ void door::call(request what, const responder& client) {
     std::lock_guard guard{mutex_};
     caller_.emplace(client.loop(), cluster{node_}, max_calls_, sheds_without_key_);
   }
-  caller_->call(wanted.take(), send);
+  caller_->call(wanted.take(), send, [this, client](actors::json_caller::call_id id) {
+    // Otherwise a poller that has gone would still take a job.
+    client.on_hang_up([this, id] {
+      if (caller_)
+        caller_->end_wait(id);
+    });
+  });
 }
 
 void door::end_calls() {

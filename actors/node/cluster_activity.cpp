@@ -10,6 +10,8 @@
 #include <caf/scoped_actor.hpp>
 #include <nlohmann/json.hpp>
 
+#include <paxtor/trace.hpp>
+
 #include <paxtor/error.hpp>
 
 #include "actors/client/call.hpp"
@@ -171,7 +173,10 @@ void to_json(nlohmann::json& out, const hosted_slow_request& slow) {
          {"type", slow.type},
          {"node", slow.node},
          {"at", paxtor::to_string(slow.at())},
-         {"request", slow.message}};
+         {"request", slow.message},
+         {"trace_id", nullptr}};
+  if (const trace_context trace{slow.trace}; trace)
+    out["trace_id"] = trace.trace_id();
   for (const auto& [name, number] : slow.figures())
     out[name] = number;
 }

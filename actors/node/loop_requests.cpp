@@ -16,8 +16,8 @@ caf::error error_of_odd_reply(const caf::message& reply) {
                                             : caf::make_error(caf::sec::unexpected_response);
 }
 
-void loop_requests::send(const caf::actor& target, caf::message request,
-                         session::call_deadline deadline, reply_handler on_reply) {
+std::uint64_t loop_requests::send(const caf::actor& target, caf::message request,
+                                  session::call_terms terms, reply_handler on_reply) {
   auto done = [tasks = tasks_, lifetime = std::weak_ptr{lifetime_},
                on_reply = std::move(on_reply)](caf::message reply) {
     tasks->post([lifetime, on_reply, reply = std::move(reply)] {
@@ -26,11 +26,19 @@ void loop_requests::send(const caf::actor& target, caf::message request,
     });
   };
   const auto relay = detail::call_sender::node_of(api_)->names().relay();
-  if (!relay || !target)
-    return done(caf::make_message(make_error(errc::not_joined, "this node has left the cluster")));
-  static_cast<once_relay*>(relay->get())
-    ->ask(caf::actor_cast<caf::strong_actor_ptr>(target), std::move(request), deadline,
+  if (!relay || !target) {
+    done(caf::make_message(make_error(errc::not_joined, "this node has left the cluster")));
+    return 0;
+  }
+  return static_cast<once_relay*>(relay->get())
+    ->ask(caf::actor_cast<caf::strong_actor_ptr>(target), std::move(request), std::move(terms),
           std::move(done));
+}
+
+void loop_requests::end_wait(const caf::actor& target, std::uint64_t number) {
+  if (const auto relay = detail::call_sender::node_of(api_)->names().relay(); relay && target)
+    static_cast<once_relay*>(relay->get())
+      ->end_wait_of_try(caf::actor_cast<caf::strong_actor_ptr>(target), number);
 }
 
 void loop_requests::send_to_agent(detail::call query, reply_handler on_reply) {

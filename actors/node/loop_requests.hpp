@@ -4,6 +4,7 @@
 /// Requests to actors from an event loop. The thread that brings a reply wakes the loop directly,
 /// so a reply needs no worker of CAF's scheduler, which the program's handlers may all block.
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <utility>
@@ -31,10 +32,13 @@ public:
   loop_requests(const loop_requests&) = delete;
   loop_requests& operator=(const loop_requests&) = delete;
 
-  /// Sends a call (R15). The singleton may refuse it by its `deadline`, but only the caller can
-  /// time it out. If `target` is null, or the node has left, the reply is errc::not_joined.
-  void send(const caf::actor& target, caf::message request, session::call_deadline deadline,
-            reply_handler on_reply);
+  /// Sends a call (R15). The singleton may refuse it by its deadline, but only the caller can time
+  /// it out. If `target` is null, or the node has left, the reply is errc::not_joined. Returns the
+  /// number of this try.
+  std::uint64_t send(const caf::actor& target, caf::message request, session::call_terms terms,
+                     reply_handler on_reply);
+  /// As once_relay::end_wait_of_try.
+  void end_wait(const caf::actor& target, std::uint64_t number);
 
   /// Sends a query to the node's agent.
   template <class Answer>

@@ -22,6 +22,7 @@ constexpr int actors_per_slice = 4096;
 constexpr std::chrono::milliseconds pause_between_slices{25};
 
 void log_slow_request(const net::logger& log, const std::string& type, const slow_request& slow) {
+  const trace_scope traced{trace_context{slow.trace}};
   const auto warn = [&](const auto&... figure) {
     log.warn("a request was slow", {{"name", slow.key},
                                     {"type", type},

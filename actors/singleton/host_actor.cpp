@@ -68,6 +68,7 @@ host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_un
   durable_start_.app_errors_refuse = policies.app_errors_refuse;
   durable_start_.refuses_catch_all = policies.refuses_catch_all;
   durable_start_.post = std::move(post);
+  durable_start_.on_span = net::type_facts<std::shared_ptr<const span_handler>>(home_system())[{}];
   durable_start_.meters =
     meters ? std::move(meters) : std::make_shared<type_meters>(make_type_meters(home_system()));
   durable_start_.verifies_saves = verifies_all_saves(home_system());
@@ -421,12 +422,11 @@ const caf::strong_actor_ptr& host_actor::front_of(instance& running) {
     return running.front;
   if (running.durable && running.state->is_woken())
     caf::anon_send(caf::actor_cast<caf::actor>(running.actor), has_caller_atom::value);
+  using noted_request = std::shared_ptr<session::admitted_request>;
   if (mailboxes_)
     running.limit = std::make_shared<net::mailbox_limit>(
       running.actor, running.state->key(), mailboxes_,
-      running.durable
-        ? std::shared_ptr<time_point>{running.state, &running.state->request_arrival()}
-        : nullptr);
+      running.durable ? noted_request{running.state, &running.state->current_request()} : nullptr);
   return running.front = net::front_of(running.actor, running.traffic, running.limit);
 }
 

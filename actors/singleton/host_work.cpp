@@ -152,6 +152,9 @@ void host_actor::carry_out(const session::host_output::check_requests& output) {
                                     || children_wait_for_messages(*running.actor->get()))));
   if (!running.surveyed_round) {
     running.surveyed_round = output.round;
+    // Its waiting calls are replies that it owes, and the next instance can take them over.
+    if (running.durable)
+      caf::anon_send(caf::actor_cast<caf::actor>(running.actor), return_waiters_atom::value);
     survey(running, true);
   }
   // The survey may never end, so the host's timer must run meanwhile.

@@ -185,7 +185,7 @@ void proxy_state::wait_or_refuse(caf::mailbox_element_ptr what, net::executor* c
   const auto bytes = waiting_message_bytes + net::content_bytes(*what);
   auto origin = origin_of(table_->system(), *what);
   // A slow start is no overload, so a call with a soft deadline keeps waiting.
-  const auto due = net::deadline_of(*what);
+  const auto due = net::terms_of(*what).deadline;
   const auto deadline = due.is_soft ? session::no_deadline : due.at;
   const auto memory = net::memory_gauge::allowance();
   refuse_late_calls();

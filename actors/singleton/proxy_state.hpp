@@ -186,7 +186,7 @@ private:
     if (by_)
       return pass_by_link(to, what, context, bytes, has_waited);
     set_measures(limit_ && limit_->wants_sizes());
-    if (!limit_ || limit_->admit(what, {bytes, net::deadline_of(*what), has_waited}, context))
+    if (!limit_ || limit_->admit(what, {bytes, net::terms_of(*what), has_waited}, context))
       net::pass_on(std::move(what), to, context, traffic_.get());
     return true;
   }

@@ -24,6 +24,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include <paxtor/trace.hpp>
+
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "net/transport/quiet_thread.hpp"
@@ -290,6 +292,7 @@ void write_line(level how, std::string_view what, const std::string* node,
   if (!log_wants(how))
     return;
   try {
+    const auto trace_id = current_trace().trace_id();
     if (logs_json()) {
       std::string members;
       append_log_member(members, "message", what);
@@ -297,6 +300,8 @@ void write_line(level how, std::string_view what, const std::string* node,
         append_log_member(members, "node", *node);
       for (const auto& one : facts)
         append_log_member(members, std::string{one.key}, one.value);
+      if (!trace_id.empty())
+        append_log_member(members, "trace_id", trace_id);
       return queue_line(how, std::move(members), true);
     }
     std::string line{what};
@@ -310,6 +315,8 @@ void write_line(level how, std::string_view what, const std::string* node,
       line += '=';
       append_value(line, one.value);
     }
+    if (!trace_id.empty())
+      line += " trace_id=" + trace_id;
     queue_line(how, printable(line), false);
   } catch (...) {
     // No memory for a line must not stop a node.

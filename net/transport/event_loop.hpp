@@ -106,6 +106,8 @@ public:
   struct events {
     bool read = false;
     bool write = false;
+    /// The peer has closed its side, whether or not bytes are left to read.
+    bool hang_up = false;
   };
   void wait_for(events wanted);
 

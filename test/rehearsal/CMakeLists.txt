@@ -19,8 +19,10 @@ target_link_libraries(paxtor-rehearsal PRIVATE paxtor::paxtor)
 target_compile_options(paxtor-rehearsal PRIVATE -Wno-deprecated-declarations)
 target_compile_definitions(paxtor-rehearsal PRIVATE HAS_RELEASE_0_6=$<VERSION_GREATER_EQUAL:${release},0.6>
                                                     HAS_RELEASE_0_7=$<VERSION_GREATER_EQUAL:${release},0.7>
-                                                    HAS_RELEASE_0_8=$<VERSION_GREATER_EQUAL:${release},0.8>
-                                                    $<$<VERSION_GREATER_EQUAL:${release},0.9>:PAXTOR_REQUESTED_RELEASE=9>)
+                                                    HAS_RELEASE_0_8=$<VERSION_GREATER_EQUAL:${release},0.8>)
+if(release VERSION_GREATER_EQUAL 0.9)
+  target_compile_definitions(paxtor-rehearsal PRIVATE PAXTOR_REQUESTED_RELEASE=9)
+endif()
 file(GENERATE OUTPUT "${PROJECT_BINARY_DIR}/rehearsal.json" CONTENT
      "{\"release\": \"${release}\", \"paxtor\": \"${program}\", \"service\": \"$<TARGET_FILE:paxtor-rehearsal>\"}\n")
 if(PROJECT_NAME STREQUAL "rehearsal")

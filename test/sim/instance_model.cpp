@@ -329,6 +329,7 @@ void instance_model::handle(const state_call& call, durable_model::reply answer)
                  held.code = failure.code;
                },
                [&](call_result::instance_ends) { held.code = errc::outcome_unknown; },
+               [&](call_result::not_yet) { held.code = errc::busy; },
              },
              outcome);
   if (call.one_way) {

@@ -24,7 +24,8 @@ enum exit_status : int {
   exit_timed_out = 75,
   /// `paxtor lock`: the lock was lost while the command ran; the command was killed.
   exit_lock_lost = 76,
-  /// `paxtor lock --try`: somebody else holds or waits for the key.
+  /// `paxtor lock --try`: somebody else holds or waits for the key. `paxtor call`: the handler has
+  /// said "not yet" until the timeout.
   exit_busy = 77,
   /// The program that this one runs or becomes cannot be run, or is not found; as shells have it.
   exit_cannot_run = 126,

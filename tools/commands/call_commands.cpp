@@ -59,6 +59,8 @@ int run_call(const call_args& args, std::chrono::milliseconds patience) {
     return complain("the call may have been done: " + result.text, exit_timed_out);
   if (result.outcome == actors::call_outcome::done)
     return complain("the singleton answers: " + result.text, exit_failure);
+  if (result.status == 412)
+    return complain("the call was not done: " + result.text, exit_busy);
   return complain("the call was not done: " + result.text,
                   result.status == 400 || result.status == 404 ? exit_usage : exit_failure);
 }

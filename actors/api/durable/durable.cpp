@@ -15,6 +15,7 @@
 #include "actors/singleton/singleton_proxy.hpp"
 #include "net/caf/bytes/parameters.hpp"
 #include "net/caf/runtime/actor_types.hpp"
+#include "net/caf/runtime/type_facts.hpp"
 
 namespace paxtor {
 
@@ -71,6 +72,10 @@ void durable_actor::erase() {
 
 void durable_actor::after_save(std::function<void()> action) {
   core_->after_save(std::move(action));
+}
+
+caf::error durable_actor::not_yet() {
+  return core_->not_yet();
 }
 
 void durable_actor::set_fallback(caf::behavior handlers) {
@@ -177,6 +182,11 @@ const singleton_context& durable_actor::singleton() const {
 
 void durable_actor::quit(caf::error reason) {
   core_->quit(std::move(reason));
+}
+
+void on_span(caf::actor_system_config& cfg, std::function<void(const span&)> handler) {
+  net::add_type_fact(
+    cfg, {}, handler ? std::make_shared<const actors::span_handler>(std::move(handler)) : nullptr);
 }
 
 void detail::register_durable_type(caf::actor_system_config& cfg, const std::string& name,

@@ -25,6 +25,7 @@ export const slowTable = (records, focus) =>
         record.count > 1 && ` and ${count(record.count - 1)} more`,
         ' on ',
         el('bdi', null, visible(record.node)),
+        record.trace_id && ` in trace ${record.trace_id}`,
       ],
       timeParts(record),
       since(record.at),

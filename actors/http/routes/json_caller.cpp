@@ -43,6 +43,8 @@ json_result result_of_call_error(const caf::error& error) {
   // The reply has passed the gate, and a repeat would only lose it again.
   if (net::mark_of(error) == net::error_mark::lost_reply)
     return {500, call_outcome::done, describe(error)};
+  if (net::mark_of(error) == net::error_mark::wait_timed_out)
+    return not_done(412);
   switch (code) {
     case errc::invalid:
       return not_done(400);
@@ -105,6 +107,21 @@ json_result result_of_full_share(call_shares::verdict verdict) {
                                    + ": try again in a second, and see 'paxtor top'"));
 }
 
+json_result result_of_full_waiting_room(std::size_t limit, const session::once_caller& tries) {
+  const auto why =
+    std::to_string(limit)
+    + " calls already wait at this node for their keys to "
+      "change: try again in a second, ask another node, or raise this one's limit of "
+      "open files (ulimit -n)";
+  return result_of_call_error(tries.copy_may_exist() ? may_have_been_done(why)
+                                                     : make_error(errc::overloaded, why));
+}
+
+bool says_not_yet(const caf::message& reply) {
+  return reply.match_elements<json_call_atom, std::uint32_t, std::uint32_t, std::string>()
+         && reply.get_as<std::uint32_t>(2) == not_yet_number;
+}
+
 /// As cluster::members, but the answer keeps the tags (type_tags.hpp).
 detail::call query_for_offers(std::chrono::milliseconds timeout) {
   auto body = *detail::members_call({.deadline = timeout}).body;
@@ -145,7 +162,8 @@ json_caller::json_caller(net::event_loop& loop, cluster api, std::size_t max_cal
       sheds_without_key_(sheds_without_key),
       forget_handles_(loop, [this] { handles_.clear(); }) {}
 
-void json_caller::call(json_request request, result_handler on_result) {
+void json_caller::call(json_request request, result_handler on_result,
+                       std::function<void(call_id)> on_wait) {
   auto name = key::from_user(request.key);
   if (!name.ok())
     return on_result(result_of_call_error(make_error(errc::invalid, "the key: " + name.problem())));
@@ -168,12 +186,28 @@ void json_caller::call(json_request request, result_handler on_result) {
                     open_call{std::move(request), std::move(name), std::move(message),
                               std::move(share), tries, std::move(on_result), std::move(singleton)})
       ->second;
+  open.on_wait = std::move(on_wait);
+  open.notes = notes_with(trace_context{open.request.traceparent});
   open.timeout = std::make_unique<net::timer>(loop_, [this, id] { on_timeout(id); });
   open.timeout->set(net::timer::clock::now() + open.request.timeout);
   if (is_offered)
     send_try(id);
   else
     await_offers(id);
+}
+
+void json_caller::end_wait(call_id id) {
+  auto* const open = find(id);
+  if (open == nullptr || !open->is_waiter)
+    return;
+  open->tries.end_wait(net::deadline_now());
+  requests_.end_wait(open->singleton, open->last_try);
+}
+
+void json_caller::end_waits() {
+  ends_waits_ = true;
+  for (const auto& [id, open] : calls_)
+    end_wait(id);
 }
 
 void json_caller::give_up() {
@@ -298,29 +332,58 @@ caf::actor json_caller::handle_of(const std::string& type, const key& name) {
 }
 
 void json_caller::send_try(call_id id) {
-  const auto& open = calls_.at(id);
+  auto& open = calls_.at(id);
   const bool has_key = !open.request.idempotency_key.empty();
   const auto deadline = has_key || sheds_without_key_
                           ? session::call_deadline{open.tries.deadline(), !has_key}
                           : session::call_deadline{};
-  requests_.send(open.singleton, open.message, deadline,
-                 [this, id](const caf::message& reply) { on_reply(id, reply); });
+  open.last_try = requests_.send(open.singleton, open.message, {deadline, open.notes},
+                                 [this, id](const caf::message& reply) { on_reply(id, reply); });
+}
+
+bool json_caller::begin_wait(call_id id, open_call& open) {
+  if (!shares_.begin_wait(open.share))
+    return false;
+  open.is_waiter = true;
+  auto notes = notes_for_wait(open.notes, net::deadline_now());
+  // Without a key, the call could not be sent again after a crash: its handler may have run.
+  if (auto& key = open.request.idempotency_key; key.empty()) {
+    notes.has_added_key = true;
+    key = "wait-" + std::to_string(notes.wait_ticket) + "-"
+          + std::to_string(notes.waits_since.time_since_epoch().count());
+    open.message = caf::make_message(json_call_atom::value, open.request.call,
+                                     open.message.get_as<std::string>(2), key);
+  }
+  open.notes = std::make_shared<const session::call_notes>(std::move(notes));
+  if (ends_waits_)
+    end_wait(id);
+  else if (open.on_wait)
+    open.on_wait(id);
+  return true;
 }
 
 void json_caller::on_reply(call_id id, const caf::message& reply) {
   auto* const open = find(id);
   if (open == nullptr)
     return;
-  if (reply.match_elements<json_call_atom, std::uint32_t, std::uint32_t, std::string>())
+  const bool is_not_yet = says_not_yet(reply);
+  if (is_not_yet && !open->is_waiter && !begin_wait(id, *open))
+    return finish(id, result_of_full_waiting_room(shares_.max_waiters(), open->tries));
+  if (!is_not_yet
+      && reply.match_elements<json_call_atom, std::uint32_t, std::uint32_t, std::string>())
     return finish(id, result_of_call_reply(reply.get_as<std::uint32_t>(1),
                                            reply.get_as<std::uint32_t>(2),
                                            reply.get_as<std::string>(3)));
-  const auto error = error_of_odd_reply(reply);
+  auto error = is_not_yet ? net::handler_says_not_yet() : error_of_odd_reply(reply);
   const auto step = step_after_error(open->tries, !open->request.idempotency_key.empty(), error);
   if (const auto* retry = std::get_if<session::once_caller::retry>(&step)) {
+    if (retry->pause == duration::zero())
+      return send_try(id);
     open->pause = std::make_unique<net::timer>(loop_, [this, id] { send_try(id); });
     return open->pause->set(net::timer::clock::now() + retry->pause);
   }
+  if (std::holds_alternative<session::once_caller::report_timeout>(step))
+    error = net::wait_timed_out();
   auto result =
     result_of_call_error(std::holds_alternative<session::once_caller::report_unknown>(step)
                            ? may_have_been_done("its last try failed (" + describe(error) + ")")
@@ -348,7 +411,10 @@ void json_caller::abandon(call_id id, const caf::error& if_unsent, const caf::er
 void json_caller::finish(call_id id, const json_result& result) {
   const auto ended = calls_.extract(id);
   awaiting_next_list_.erase(id);
-  shares_.release(ended.mapped().share);
+  if (ended.mapped().is_waiter)
+    shares_.end_wait(ended.mapped().share);
+  else
+    shares_.release(ended.mapped().share);
   ended.mapped().on_result(result);
 }
 

@@ -33,6 +33,7 @@ namespace paxtor::actors {
 /// Makes many calls at once, and never blocks. Only its loop's thread uses and destroys it.
 class json_caller {
 public:
+  using call_id = std::uint64_t;
   using result_handler = std::function<void(const json_result&)>;
 
   /// `max_calls`: see call_shares. `sheds_without_key`: as in release_policies.
@@ -41,14 +42,19 @@ public:
 
   /// Starts the singleton if needed, but only if a host has offered this call for this key.
   /// `on_result` runs once, perhaps before this returns, and may make the next call.
-  void call(json_request request, result_handler on_result);
+  /// `on_wait` runs if its handler says "not yet", and the call begins to wait (C20).
+  void call(json_request request, result_handler on_result,
+            std::function<void(call_id)> on_wait = {});
+
+  /// The client of a waiting call has hung up. Its result still follows. The call may have ended.
+  void end_wait(call_id id);
+  /// The same for all calls, also those that begin to wait later, because the node stops.
+  void end_waits();
 
   /// Ends all open calls, because the node stops.
   void give_up();
 
 private:
-  using call_id = std::uint64_t;
-
   struct open_call {
     /// Without its argument, which is in `message`.
     json_request request;
@@ -63,6 +69,11 @@ private:
     std::unique_ptr<net::timer> pause{};
     /// Its host has refused it, and it only waits for a new list of the offers.
     std::optional<json_result> refusal{};
+    std::function<void(call_id)> on_wait{};
+    std::shared_ptr<const session::call_notes> notes{};
+    /// As loop_requests::send has returned it.
+    std::uint64_t last_try = 0;
+    bool is_waiter = false;
   };
 
   /// By the latest list. None: a host takes the call.
@@ -80,6 +91,8 @@ private:
   [[nodiscard]] caf::actor handle_of(const std::string& type, const key& name);
   void send_try(call_id id);
   void on_reply(call_id id, const caf::message& reply);
+  /// False: the node has no room for another waiter.
+  [[nodiscard]] bool begin_wait(call_id id, open_call& open);
   void on_timeout(call_id id);
   /// Ends a call that has no reply.
   void abandon(call_id id, const caf::error& if_unsent, const caf::error& if_sent);
@@ -95,6 +108,7 @@ private:
   loop_requests requests_;
   call_shares shares_;
   bool sheds_without_key_;
+  bool ends_waits_ = false;
   std::map<call_id, open_call> calls_;
   call_id last_id_ = 0;
 

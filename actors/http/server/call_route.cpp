@@ -14,6 +14,7 @@ result<actors::json_request> read_call(request asked) {
   const bool has_key_in_path = first_slash != last_slash;
   actors::json_request call{path.substr(0, first_slash), "", path.substr(last_slash + 1),
                             std::move(asked.body), std::move(asked.idempotency_key)};
+  call.traceparent = std::move(asked.traceparent);
   if (has_key_in_path)
     call.key = path.substr(first_slash + 1, last_slash - first_slash - 1);
   for (const auto& [name, value] : asked.query) {

@@ -85,6 +85,8 @@ connection::connection(const service& shared, net::channel socket, responder rep
       phase_(shared.tls ? phase::handshake : phase::idle) {}
 
 connection::~connection() {
+  if (on_hang_up_)
+    on_hang_up_();
   // A stream has no length, so only the alert tells its client that nothing is missing.
   if (output_.empty())
     send_closure_alert();
@@ -113,7 +115,9 @@ void connection::on_ready() {
     case phase::waiting:
       // A call's client has pipelined a request, or closed its side. A script may do that, and
       // still wait for its answer. To stop watching only now saves each call two system calls.
-      return watcher_.wait_for({});
+      if (on_hang_up_ && socket_.has(POLLRDHUP))
+        std::exchange(on_hang_up_, nullptr)();
+      return watcher_.wait_for({.hang_up = on_hang_up_ != nullptr});
     case phase::awaiting_piece:
     case phase::discarding:
       // Here such a client counts as gone. Else an idle stream would keep its place.
@@ -333,9 +337,17 @@ bool connection::may_stay_open() const {
          && certificate_time() + max_call_timeout < expires_;
 }
 
+void connection::watch_hang_up(net::task action) {
+  if (phase_ != phase::waiting)
+    return;
+  on_hang_up_ = std::move(action);
+  on_ready();
+}
+
 void connection::on_reply(reply answer) {
   if (phase_ != phase::waiting && phase_ != phase::awaiting_piece)
     return;
+  on_hang_up_ = nullptr;
   if (!why_distrusted().empty())
     return close();
   if (answer.stream) {

@@ -104,6 +104,8 @@ public:
   void shake_hands();
   /// The handler may call it before it returns.
   void on_reply(reply answer);
+  /// As responder::on_hang_up. It also runs if the server closes the connection.
+  void watch_hang_up(net::task action);
   /// Ends what `is_late`.
   void on_deadline();
   /// Closes it to make room. A client that still waits for an answer gets a 503, if it can.
@@ -175,6 +177,7 @@ private:
   request asked_;
   bool client_keeps_alive_ = false;
   std::unique_ptr<reply_stream> stream_;
+  net::task on_hang_up_;
   std::string output_;
   std::size_t written_ = 0;
 

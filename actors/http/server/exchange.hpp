@@ -33,6 +33,8 @@ struct request {
   /// Of a call. Empty: it has none.
   std::string idempotency_key{};
   std::string body{};
+  /// Of a call. Empty: it has none, or more than one.
+  std::string traceparent{};
   bool operator==(const request&) const = default;
 };
 

@@ -160,6 +160,9 @@ request_head read_call_headers(request_head head, const header_map& headers,
   // As from an unset variable. The caller believes that a repeat is safe.
   if (head.parsed.idempotency_key.empty() && headers.contains("idempotency-key"))
     return refused(400, "the header 'Idempotency-Key' is empty: give each request its own key");
+  // W3C Trace Context: two such headers are invalid, and an invalid one is ignored.
+  if (headers.count("traceparent") == 1)
+    head.parsed.traceparent = header("traceparent");
   // A client of HTTP/1.0 would take "100 Continue" for the answer.
   head.expects_continue = !is_http_1_0 && in_small_letters(header("expect")) == "100-continue";
   head.keeps_alive = !is_http_1_0;

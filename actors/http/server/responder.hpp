@@ -25,6 +25,8 @@ public:
   void post(reply answer) const;
   /// Runs `query`, which may block, on a thread of its own. Answers 503 if `max_answers` run.
   void send_result_of(std::function<reply()> query) const;
+  /// Runs `action` once, perhaps at once, if the client closes its side before it has the reply.
+  void on_hang_up(net::task action) const;
 
   [[nodiscard]] net::event_loop& loop() const;
 

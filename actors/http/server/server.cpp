@@ -324,6 +324,13 @@ void responder::send_result_of(std::function<reply()> query) const {
   server_->start_query(std::move(query), *this);
 }
 
+void responder::on_hang_up(net::task action) const {
+  if (!server_->clients_.contains(connection_id_))
+    return action();
+  server_->with_connection(connection_id_,
+                           [&action](connection& link) { link.watch_hang_up(std::move(action)); });
+}
+
 bool responder::close_longest_idle() const {
   return server_->close_longest_idle();
 }
@@ -348,7 +355,10 @@ void server::finish_calls(clock::time_point end, bool exits) {
       std::this_thread::sleep_for(notice); // Load balancers see that the node is unready.
     close_port();
   }
-  run_on_loop([this] { options_.announces_close = true; });
+  run_on_loop([this] {
+    options_.announces_close = true;
+    options_.end_waits();
+  });
   await_callers(clock::now() + notice);
   run_on_loop([&] {
     // Else new clients could keep the node for ever.

@@ -37,6 +37,8 @@ struct server_options : service {
   /// second, it has also answered the open ones, and has no timer left.
   net::task refuse_calls = [] {};
   net::task end_calls = [] {};
+  /// Runs on the loop before those. A call that waits for a change must not hold up the stop.
+  net::task end_waits = [] {};
   std::shared_ptr<server_counts> counts = std::make_shared<server_counts>();
 };
 

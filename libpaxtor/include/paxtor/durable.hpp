@@ -36,6 +36,7 @@
 #include <paxtor/once.hpp>
 #include <paxtor/reports.hpp>
 #include <paxtor/singleton_context.hpp>
+#include <paxtor/trace.hpp>
 
 namespace paxtor {
 
@@ -171,6 +172,14 @@ public:
   /// Runs `action` in this actor once the current handler's changes, and all earlier ones, are
   /// saved. It runs at most once: not at all if the actor ends before.
   void after_save(std::function<void()> action);
+
+  /// Lets the caller wait: `return self->not_yet();` in a handler that returns a `caf::result`. The
+  /// handler's changes are undone, and it runs again after this key's next change, until the call's
+  /// timeout. The caller then gets `timed_out`. Calls with JSON, `request_once` and
+  /// `request_retrying` wait, and a plain request gets `busy` at once. Such a handler must return
+  /// its reply: it has no sender to make a promise to.
+  /// ERRORS: throws `state_error` unless this is a request or call to a `transactional` type.
+  [[nodiscard]] caf::error not_yet();
 
   /// Sets handlers for the messages that the behavior takes neither with nor without their
   /// idempotency key. They get the message without it. Put the catch-all of CAF 1.x here,

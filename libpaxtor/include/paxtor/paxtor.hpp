@@ -17,6 +17,7 @@
 #include <paxtor/key.hpp>
 #include <paxtor/options.hpp>
 #include <paxtor/singleton_context.hpp>
+#include <paxtor/trace.hpp>
 
 #ifndef PAXTOR_NO_JSON_INCLUDE
 #include <paxtor/message.hpp>

@@ -36,8 +36,10 @@ struct delivery {
     /// C17: the sender has given it up, so it has no body. A receiver that has not run it answers
     /// with `withdrawn_answer`, and never will. One of 0.3.0 reports a problem instead.
     bool withdrawn = false;
+    /// As in outgoing_message. A host of 0.8.0 neither sends nor reads it.
+    std::string trace{};
     void fields(auto& archive) {
-      archive(id, body, unless_default{answer}, unless_default{withdrawn});
+      archive(id, body, unless_default{answer}, unless_default{withdrawn}, unless_default{trace});
     }
   };
 

@@ -140,10 +140,10 @@ auto durable_instance::check_key(std::uint64_t now_ms, std::string_view key,
 
 void durable_instance::record(std::uint64_t now_ms, const std::string& key,
                               std::uint64_t expires_ms, std::optional<blob> reply,
-                              request_hash request) {
+                              request_hash request, std::uint64_t remember_ms) {
   const bool drawn = expires_ms != 0 && is_drawn(key);
-  const auto until_ms =
-    drawn ? expires_ms : std::max(now_ms + behind_ms_ + settings_.remember_ms, expires_ms);
+  const auto kept_ms = remember_ms != 0 ? remember_ms : settings_.remember_ms;
+  const auto until_ms = drawn ? expires_ms : std::max(now_ms + behind_ms_ + kept_ms, expires_ms);
   receipts_.add(key, {until_ms, std::move(reply), request}, gate_.next_save());
   gate_.on_change();
 }

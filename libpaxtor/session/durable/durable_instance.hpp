@@ -93,9 +93,9 @@ public:
     const auto* known = receipts_.find(key);
     return known != nullptr ? &known->content : nullptr;
   }
-  /// The handler of a fresh key has run.
+  /// The handler of a fresh key has run. `remember_ms` replaces the setting unless it is 0.
   void record(std::uint64_t now_ms, const std::string& key, std::uint64_t expires_ms,
-              std::optional<blob> reply, request_hash request = {});
+              std::optional<blob> reply, request_hash request = {}, std::uint64_t remember_ms = 0);
   /// REQUIRES: the key is `repeated`. nullopt: the reply is not known.
   [[nodiscard]] const std::optional<blob>& reply_of(std::string_view key) const;
   /// Takes a hint of `drawn_keys`, or a key of which no copy exists. This causes no save.
@@ -125,6 +125,8 @@ public:
   [[nodiscard]] save_progress progress() const {
     return {gate_.next_save(), gate_.last_saved(), version_};
   }
+  /// The number of the save that has all changes so far. REQUIRES: the last turn has ended.
+  [[nodiscard]] std::uint64_t awaited_save() const { return gate_.awaited_save(); }
   /// The value in memory may differ from `value()`.
   [[nodiscard]] bool edited() const { return edited_; }
   /// `encoded` is the value now, or empty to erase it. It is ignored unless `edited()`.

@@ -90,6 +90,7 @@ public:
     std::string name;
     std::string id;
     blob arguments;
+    std::string trace{};
   };
   /// The job has run, and the handler of its result has failed. The driver has kept that result.
   struct job_result_try {

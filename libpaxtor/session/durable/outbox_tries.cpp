@@ -50,7 +50,8 @@ delivery outbox::fill_delivery(lane& known) {
     row.state = state_after(row.state, message_event::try_begins);
     next.messages.push_back(
       {message.id, message.body,
-       message.answer_handler.empty() ? answer_use::unwanted : answer_use::wanted, !waits});
+       message.answer_handler.empty() ? answer_use::unwanted : answer_use::wanted, !waits,
+       message.trace});
     return true;
   };
   if (std::ranges::all_of(known.asking, add) && known.leaving_save <= progress_.committed)
@@ -73,7 +74,7 @@ auto outbox::make_try(const std::string& lane_name, delivery content) const -> a
   }
   if (head.state == message_state::has_answer && !canary("FAILED_ANSWER_RERUNS_JOB"))
     return {lane_name, job_result_try{first.id}};
-  return {lane_name, job_try{first.receiver, first.id, first.body}};
+  return {lane_name, job_try{first.receiver, first.id, first.body, first.trace}};
 }
 
 auto outbox::take_try(std::uint64_t now_ms, bool with_jobs) -> std::optional<attempt> {

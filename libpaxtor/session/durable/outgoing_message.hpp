@@ -50,6 +50,9 @@ struct outgoing_message {
   bool is_imported = false;
   /// Its receiver's answer, which an operator has moved here before erasing that receiver.
   std::optional<blob> answer{};
+  // A host of 0.8.0 ignores the rest.
+  /// The traceparent of the handler that has sent it. Empty: none.
+  std::string trace{};
 
   [[nodiscard]] bool is_job() const { return spec.empty(); }
   /// Its receiver is still to get it.
@@ -59,7 +62,8 @@ struct outgoing_message {
   void fields(auto& archive) {
     archive(receiver, spec, body, answer_handler, answer_id, queued_ms, id, answered,
             unless_default{types}, unless_default{deadline_ms}, unless_default{withdrawn},
-            unless_default{error}, unless_default{is_imported}, unless_default{answer});
+            unless_default{error}, unless_default{is_imported}, unless_default{answer},
+            unless_default{trace});
   }
 };
 

@@ -12,7 +12,7 @@ bool reply_gate::admit(reply_id reply, bool lease_valid) {
   // committed long ago. Only one that is sent after this handler shows who owns the key.
   if (!lease_valid && !canary("READ_WITHOUT_LEASE"))
     demand_proof();
-  return admit_after(reply, changed_ ? next_save() : sent_);
+  return admit_after(reply, awaited_save());
 }
 
 bool reply_gate::admit_after(reply_id reply, std::uint64_t save) {

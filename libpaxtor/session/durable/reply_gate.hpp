@@ -33,6 +33,7 @@ public:
   /// Saves count from 1. Number 0 is the cell that the instance started with.
   [[nodiscard]] std::uint64_t next_save() const { return sent_ + 1; }
   [[nodiscard]] std::uint64_t last_saved() const { return saved_; }
+  [[nodiscard]] std::uint64_t awaited_save() const { return changed_ ? next_save() : sent_; }
   [[nodiscard]] bool wants_save() const { return changed_ && saved_ == sent_; }
   /// A reply had no lease, so the next save must reach the log even if it changes nothing.
   [[nodiscard]] bool needs_proof() const { return needs_proof_; }

@@ -48,6 +48,8 @@ struct turn_failure {
     no_handler,
     /// The handler of a transactional type has thrown an application's error, which is its answer.
     refusal,
+    /// C20: the handler of a call cannot answer yet. Only the runner makes this kind.
+    not_yet,
   };
 
   kind what = kind::exception;
@@ -70,6 +72,11 @@ struct incoming_call {
     /// 0: the call never expires.
     std::uint64_t expires_ms = 0;
     request_hash request{};
+    /// Not 0: the caller's node has added the key for a wait (C20), and sends no try after this
+    /// time. So its receipt is kept only so long, and only if the handler has changed something.
+    std::uint64_t needed_for_ms = 0;
+    /// C20: it waits at this instance, which has found the key fresh before.
+    bool has_waited = false;
   };
 
   /// A request, a one-way message or a JSON call.
@@ -110,9 +117,11 @@ struct call_result {
   };
   /// The turn was not undone, so the instance ends. The driver sends no reply.
   struct instance_ends {};
+  /// C20: the turn is undone, and has left no receipt.
+  struct not_yet {};
 
   /// With a `turn_failure`, the turn is undone.
-  std::variant<handled, repeated, call_refusal, turn_failure, instance_ends> outcome;
+  std::variant<handled, repeated, call_refusal, turn_failure, instance_ends, not_yet> outcome;
   /// Set: the reply must wait until turn_driver::send_reply names it.
   std::optional<reply_id> held{};
 };

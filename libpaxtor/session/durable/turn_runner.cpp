@@ -69,6 +69,17 @@ std::uint64_t turn_runner::read_clocks() {
 
 // -- for the user's code --------------------------------------------------------------------------
 
+std::optional<problem> turn_runner::on_not_yet() {
+  // Other types cannot undo every turn.
+  if (!instance_.settings().transactional)
+    return problem{"not_yet needs durable_options::transactional: set it for this type"};
+  if (!turn_ || (turn_->cause != turn_cause::request && turn_->cause != turn_cause::json_call))
+    return problem{"only the handler of a request or a call can say not_yet: keep this work in "
+                   "the state, and do it in the handler that makes it possible"};
+  turn_->is_not_yet = true;
+  return std::nullopt;
+}
+
 void turn_runner::on_edit() {
   if (turn_ && std::holds_alternative<not_edited>(turn_->before))
     turn_->before = keep_value();
@@ -150,7 +161,10 @@ std::optional<call_result> turn_runner::recognise(const incoming_call& call, std
     if (plain.empty() || (instance_.is_drawn(plain) && !canary("CLIENTS_USE_DRAWN_KEYS")))
       return refuse(call_refusal::invalid_key);
   }
-  auto found = instance_.check_key(now_ms, key.text, key.expires_ms, key.request);
+  // No other try of such a call can have run since, so a jump of the clock need not end its wait.
+  const bool is_only_copy = key.has_waited && instance_.is_drawn(key.text);
+  auto found =
+    instance_.check_key(now_ms, key.text, is_only_copy ? 0 : key.expires_ms, key.request);
   // That has forgotten the expired receipts, also those of the other spelling.
   const auto other = other_known_spelling(call);
   const auto& text = other ? *other : key.text;
@@ -195,7 +209,8 @@ void turn_runner::make_room_in_save() {
 void turn_runner::begin_turn(turn_cause cause) {
   make_room_in_save();
   driver_->keep_requests();
-  turn_ = open_turn{is_always_undone(cause) || uses_rows_ || checks_size(), new_actions_.size()};
+  turn_ = open_turn{is_always_undone(cause) || uses_rows_ || checks_size(), new_actions_.size(),
+                    cause, changes_};
 }
 
 bool turn_runner::checks_size() const {
@@ -221,7 +236,8 @@ turn_result turn_runner::run_turn(turn_cause cause, const std::function<turn_res
   if (!failure && is_undone(instance_.settings(), cause, turn_failure::kind::limit))
     failure = check_value();
   if (failure && is_undone(instance_.settings(), cause, failure->what) && undo_turn()) {
-    driver_->on_turn_undone(cause, *failure);
+    if (failure->what != turn_failure::kind::not_yet)
+      driver_->on_turn_undone(cause, *failure);
   } else if (failure) {
     phase_ = failed{};
     driver_->on_fatal_turn(cause, *failure);
@@ -248,6 +264,7 @@ bool turn_runner::undo_turn() {
   if (instance_.settings().transactional && !canary("FAILED_TURN_KEEPS_THEN"))
     driver_->drop_requests();
   instance_.undo_turn();
+  changes_ = turn_->earlier_changes;
   return true;
 }
 
@@ -297,21 +314,30 @@ call_result turn_runner::on_call(const incoming_call& call, const call_handler& 
   turn_result failure;
   {
     const turn_scope scope{*this};
-    failure = run_turn(call.cause, [&handler, &reply]() -> turn_result {
+    const auto earlier_changes = changes_;
+    failure = run_turn(call.cause, [this, &handler, &reply]() -> turn_result {
       auto outcome = handler();
       if (auto* thrown = std::get_if<turn_failure>(&outcome))
         return std::move(*thrown);
+      if (turn_->is_not_yet)
+        return turn_failure{turn_failure::kind::not_yet};
       reply = std::get<call_reply>(std::move(outcome));
       return std::nullopt;
     });
     // A call that has failed may run when it comes again. A refusal is an answer, and so is final.
     const bool is_refusal = failure && failure->what == turn_failure::kind::refusal;
-    if (call.key && (!failure || is_refusal || canary("FAILED_TURN_LEAVES_RECEIPT")))
+    const bool needs_receipt =
+      call.key && (call.key->needed_for_ms == 0 || changes_ != earlier_changes);
+    if (needs_receipt && (!failure || is_refusal || canary("FAILED_TURN_LEAVES_RECEIPT")))
       instance_.record(now_ms, call.key->text, call.key->expires_ms,
-                       is_refusal ? failure->packed : std::move(reply.packed), call.key->request);
+                       is_refusal ? failure->packed : std::move(reply.packed), call.key->request,
+                       call.key->needed_for_ms);
   }
   if (has_failed())
     return {call_result::instance_ends{}};
+  // It tells nothing of the state, so it needs no gate.
+  if (failure && failure->what == turn_failure::kind::not_yet)
+    return {call_result::not_yet{}};
   if (!failure)
     return {call_result::handled{}, reply.has_receiver ? hold_reply() : std::nullopt};
   // The error may tell of a state that is not saved yet.
@@ -457,8 +483,10 @@ void turn_runner::run_alarms(std::uint64_t now_ms) {
     if (!name || (name == last && !canary("ALARM_RUNS_IN_A_LOOP")))
       return;
     last = std::move(name);
-    const auto failure =
-      run_turn(turn_cause::alarm, [this] { return driver_->run_alarm(rows().take_due_alarm()); });
+    const auto failure = run_turn(turn_cause::alarm, [this] {
+      on_change(); // The alarm is unset, and a call may wait for just that.
+      return driver_->run_alarm(rows().take_due_alarm());
+    });
     if (failure && !has_failed() && !canary("FAILED_ALARM_RUNS_AT_ONCE"))
       rows().on_alarm_failed(now_ms);
   }

@@ -40,6 +40,11 @@ public:
 
   // -- for the user's code ------------------------------------------------------------------------
   // Changes outside a turn, as by the actor's function, are saved too, and cannot be undone.
+  /// Call it for each change of the value or the rows. Calls that wait run again after it.
+  void on_change() { ++changes_; }
+  /// C20: this turn will be undone when its handler has returned. Returns why it cannot.
+  [[nodiscard]] std::optional<problem> on_not_yet();
+  [[nodiscard]] bool is_not_yet() const { return turn_ && turn_->is_not_yet; }
   /// Call it before the value changes.
   void on_edit();
   /// Call it before the value is reset. It erases the maps, the alarms and the tag.
@@ -85,6 +90,14 @@ public:
   /// and on a full host the two might never meet.
   [[nodiscard]] bool is_busy() const;
 
+  // -- for waiting_calls --------------------------------------------------------------------------
+  /// Grows with each change that is not undone.
+  [[nodiscard]] std::uint64_t changes() const { return changes_; }
+  /// Step 1: why no handler would run now.
+  [[nodiscard]] std::optional<call_refusal> refusal_of(turn_cause cause) const;
+  /// Step 5. Set: the reply must wait until turn_driver::send_reply names it.
+  [[nodiscard]] std::optional<reply_id> hold_reply();
+
   // -- the end ------------------------------------------------------------------------------------
   /// Takes no more calls. An instance that `was_asked` to end waits up to `patience` for its
   /// results: their handlers may change the state, and nobody would ask again.
@@ -119,6 +132,9 @@ private:
     /// It keeps a value with unsaved edits before it edits that too.
     bool keeps_value = false;
     std::size_t earlier_actions = 0;
+    turn_cause cause = turn_cause::request;
+    std::uint64_t earlier_changes = 0;
+    bool is_not_yet = false;
     value_before before{};
   };
 
@@ -138,8 +154,6 @@ private:
   [[nodiscard]] bool is_running() const { return std::holds_alternative<running>(phase_); }
   [[nodiscard]] std::uint64_t read_clocks();
 
-  // Step 1.
-  [[nodiscard]] std::optional<call_refusal> refusal_of(turn_cause cause) const;
   // Step 2. None: the key is fresh.
   [[nodiscard]] std::optional<call_result> recognise(const incoming_call& call,
                                                      std::uint64_t now_ms);
@@ -156,7 +170,6 @@ private:
   /// False: the value cannot be brought back.
   [[nodiscard]] bool undo_turn();
   // Step 5.
-  [[nodiscard]] std::optional<reply_id> hold_reply();
   void hold_actions();
   void release(const std::vector<reply_id>& replies);
 
@@ -181,6 +194,7 @@ private:
   /// The value, if it was encoded after its last edit.
   std::optional<blob> encoded_;
   std::uint64_t level_ = 0;
+  std::uint64_t changes_ = 0;
   bool has_erased_ = false;
   bool uses_rows_ = instance_.is_extended();
   /// Actions whose turn has not reached the gate yet, and those that wait in it.

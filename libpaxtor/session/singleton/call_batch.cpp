@@ -4,6 +4,7 @@
 #include <span>
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/session/singleton/call_terms.hpp"
 
 namespace paxtor::session {
 
@@ -44,7 +45,7 @@ std::optional<call_item> take_call_item(std::string_view& batch) {
 }
 
 void call_batcher::add(const call_item& item) {
-  if (item.what == call_item::kind::hint) {
+  if (item.what == call_item::kind::hint && !item.content.starts_with(end_wait_prefix)) {
     hints_.emplace(item.target, item.content);
     return;
   }

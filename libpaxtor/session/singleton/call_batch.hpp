@@ -40,6 +40,10 @@ struct call_item {
     envelope = 11,    ///< The next of those has the sender `number` and the stage `target`, or 0.
     // To a host, since 0.9.0. An older one skips it, and runs the call however late it is.
     soft_time_left = 12, ///< As `time_left`, for a soft deadline.
+    trace = 13,          ///< `content` is the traceparent of the call that follows.
+    /// The call that follows has waited for `target` microseconds, with the ticket `number`.
+    /// `content` is not empty if its node has added its idempotency key.
+    wait = 14,
   };
 
   static constexpr std::size_t head_bytes = 21;
@@ -62,7 +66,7 @@ struct call_item {
 /// nothing more to add, so no call waits for another.
 ///
 /// Only a hint waits: it leaves in front of the next call to its instance. So it costs no message,
-/// and the save of that call erases the receipt.
+/// and the save of that call erases the receipt. The hint that ends a wait leaves at once.
 class call_batcher {
 public:
   /// A batch is longer only if it has a single item.

@@ -6,10 +6,12 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <utility>
 
 #include <caf/behavior.hpp>
 #include <caf/error.hpp>
 #include <caf/fwd.hpp>
+#include <caf/mailbox_element.hpp>
 #include <caf/message.hpp>
 #include <caf/response_promise.hpp>
 
@@ -33,6 +35,38 @@ struct handler_call {
 
   /// Runs the handler that matches, and sets the two members. True: one has handled the message.
   bool invoke(caf::behavior& handlers);
+};
+
+/// While it lives, a handler that makes a promise or delegates cannot take this message's sender.
+class hidden_sender {
+public:
+  explicit hidden_sender(caf::mailbox_element& element)
+      : element_(&element),
+        sender_(std::exchange(element.sender, nullptr)),
+        id_(std::exchange(element.mid, caf::make_message_id())) {
+#if CAF_VERSION_MAJOR < 1
+    stages_.swap(element.stages);
+#endif
+  }
+  ~hidden_sender() {
+    element_->sender = std::move(sender_);
+    element_->mid = id_;
+#if CAF_VERSION_MAJOR < 1
+    stages_.swap(element_->stages);
+#endif
+  }
+  hidden_sender(const hidden_sender&) = delete;
+  hidden_sender& operator=(const hidden_sender&) = delete;
+  hidden_sender(hidden_sender&&) = delete;
+  hidden_sender& operator=(hidden_sender&&) = delete;
+
+private:
+  caf::mailbox_element* element_;
+  caf::strong_actor_ptr sender_;
+  caf::message_id id_;
+#if CAF_VERSION_MAJOR < 1
+  caf::mailbox_element::forwarding_stack stages_;
+#endif
 };
 
 /// A behavior that passes every message to `around`, and has the time-out of `inner`. If

@@ -22,6 +22,21 @@ message_shape::message_shape(const content& message) {
   }
 }
 
+std::uint64_t message_shape::hash() const {
+  std::uint64_t sum = size_;
+  const auto add = [&sum](std::uint64_t number) { sum = (sum * 0x100000001b3U) ^ number; };
+  for (std::size_t i = 0; i < std::min(size_, first_.size()); ++i) {
+#if CAF_VERSION_MAJOR < 1
+    const auto& [type, atom] = first_[i];
+    add(type.first != 0 || type.second == nullptr ? type.first : type.second->hash_code());
+    add(static_cast<std::uint64_t>(atom));
+#else
+    add(first_[i]);
+#endif
+  }
+  return sum;
+}
+
 std::string message_shape::text([[maybe_unused]] caf::actor_system& sys) const {
   std::string names = "(";
   for (std::size_t i = 0; i < std::min(size_, first_.size()); ++i) {

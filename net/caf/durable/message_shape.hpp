@@ -5,6 +5,7 @@
 
 #include <array>
 #include <cstddef>
+#include <cstdint>
 #include <string>
 
 #include <caf/fwd.hpp>
@@ -22,6 +23,9 @@ public:
 
   /// As "(bid, int32_t)". More than four types end with "...".
   [[nodiscard]] std::string text(caf::actor_system& sys) const;
+
+  /// Equal for messages that the same handler takes. It is valid within this process.
+  [[nodiscard]] std::uint64_t hash() const;
 
 private:
 #if CAF_VERSION_MAJOR < 1

@@ -14,6 +14,7 @@
 #include <caf/message_builder.hpp>
 
 #include <paxtor/error.hpp>
+#include <paxtor/trace.hpp>
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/paxos/visit.hpp"
@@ -83,9 +84,9 @@ caf::message_id id_of_call(std::uint64_t number) {
 }
 
 /// A peer chooses the number, which must not overflow the clock.
-time_point deadline_in(std::uint64_t microseconds) {
+duration time_from_peer(std::uint64_t microseconds) {
   constexpr std::uint64_t most = duration{std::chrono::years{100}}.count();
-  return deadline_now() + duration{static_cast<duration::rep>(std::min(microseconds, most))};
+  return duration{static_cast<duration::rep>(std::min(microseconds, most))};
 }
 
 } // namespace
@@ -165,7 +166,7 @@ void call_links::carry_out(call_order::any& order) {
 }
 
 void call_links::send(call_order::call& order, const backlog* queue) {
-  auto& [sender, id, content, deadline] = order.what;
+  auto& [sender, id, content, terms] = order.what;
   auto* to = link_of(order.host);
   if (to == nullptr)
     return answer(sender, id, caf::make_error(caf::sec::request_receiver_down));
@@ -177,18 +178,18 @@ void call_links::send(call_order::call& order, const backlog* queue) {
   if (!written)
     return;
   const auto number = open(*to, {std::move(sender), id, order.front});
-  add_time_left(*to, deadline);
+  add_terms(*to, terms);
   add(*to, {item_kind::call, number, order.front->id(), written->bytes}, written->handles);
 }
 
 void call_links::send(call_order::first_call& order) {
-  auto& [sender, id, content, deadline] = order.what;
+  auto& [sender, id, content, terms] = order.what;
   auto* to = link_of(order.host);
   if (to == nullptr)
     return order.settle(true);
   if (const auto written = write(content, {.from = sender, .id = id})) {
     const auto number = open(*to, {std::move(sender), id, nullptr, std::move(order.settle)});
-    add_time_left(*to, deadline);
+    add_terms(*to, terms);
     add(*to, {item_kind::first_call, number, 0, written->bytes}, written->handles);
   } else {
     order.settle(false);
@@ -271,7 +272,14 @@ void call_links::add_handles(link& to, const wire_broker::passed_handles& handle
   }
 }
 
-void call_links::add_time_left(link& to, session::call_deadline deadline) {
+void call_links::add_terms(link& to, const session::call_terms& terms) {
+  const auto& [deadline, notes] = terms;
+  if (notes && !notes->trace.empty())
+    add(to, {item_kind::trace, 0, 0, notes->trace});
+  if (notes && notes->wait_ticket != 0)
+    add(to, {item_kind::wait, notes->wait_ticket,
+             static_cast<std::uint64_t>((deadline_now() - notes->waits_since).count()),
+             notes->has_added_key ? "k" : ""});
   if (deadline.at == session::no_deadline)
     return;
   const auto left = std::max(deadline.at - deadline_now(), duration::zero());
@@ -347,7 +355,12 @@ void call_links::receive(const caf::node_id& from, std::string_view batch,
     switch (item->what) {
       case item_kind::time_left:
       case item_kind::soft_time_left:
-        by->deadline = {deadline_in(item->target), item->what == item_kind::soft_time_left};
+        by->deadline = {deadline_now() + time_from_peer(item->target),
+                        item->what == item_kind::soft_time_left};
+        break;
+      case item_kind::trace:
+      case item_kind::wait:
+        on_note(*by, *item);
         break;
       case item_kind::envelope:
         by->envelope = {item->what, item->number, item->target};
@@ -382,8 +395,24 @@ caf::strong_actor_ptr call_links::find_front(caf::actor_id id) const {
   return found && is_front(found) ? found : nullptr;
 }
 
+void call_links::on_note(link& from, const session::call_item& item) {
+  if (!from.notes)
+    from.notes = std::make_shared<session::call_notes>();
+  if (item.what == item_kind::trace) {
+    from.notes->trace = trace_context{item.content}.traceparent();
+    return;
+  }
+  from.notes->wait_ticket = item.number;
+  from.notes->waits_since = deadline_now() - time_from_peer(item.target);
+  from.notes->has_added_key = !item.content.empty();
+}
+
+arrival call_links::take_arrival(link& from, const session::call_item& call) {
+  return {call.content.size(), {std::exchange(from.deadline, {}), std::exchange(from.notes, {})}};
+}
+
 void call_links::on_call(link& from, const caf::node_id& node, const session::call_item& item) {
-  const arrival known{item.content.size(), std::exchange(from.deadline, {})};
+  const auto known = take_arrival(from, item);
   const auto id = id_of_call(item.number);
   const auto front = find_front(item.target);
   if (!front)
@@ -401,7 +430,7 @@ void call_links::on_hint(const session::call_item& item) {
 
 void call_links::on_first_call(link& from, const caf::node_id& node,
                                const session::call_item& item) {
-  const arrival known{item.content.size(), std::exchange(from.deadline, {})};
+  const auto known = take_arrival(from, item);
   auto content = read(node, item.content, {.from = from.caller, .id = id_of_call(item.number)});
   if (content)
     from.offered = {broker_->address(), from.caller, item.number, std::move(*content), known};

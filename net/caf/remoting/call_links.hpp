@@ -85,8 +85,9 @@ private:
     session::open_requests<std::uint64_t, open_call> open{};
     /// It belongs to the next question.
     offered_call offered{};
-    /// It belongs to the next call.
+    /// These two belong to the next call.
     session::call_deadline deadline{};
+    std::shared_ptr<session::call_notes> notes{};
     /// It belongs to the next message.
     session::call_item envelope{};
   };
@@ -114,12 +115,14 @@ private:
            const wire_broker::passed_handles& handles = {});
   /// To the last batch.
   static void add_handles(link& to, const wire_broker::passed_handles& handles);
-  void add_time_left(link& to, session::call_deadline deadline);
+  void add_terms(link& to, const session::call_terms& terms);
   void release_hints(link& to);
   /// The result is valid until the next call. nullopt: whoever waits for `about` has got an error.
   [[nodiscard]] std::optional<written_content> write(const caf::message& content,
                                                      lost_message about);
 
+  static void on_note(link& from, const session::call_item& item);
+  [[nodiscard]] static arrival take_arrival(link& from, const session::call_item& call);
   void on_call(link& from, const caf::node_id& node, const session::call_item& item);
   void on_hint(const session::call_item& item);
   void on_first_call(link& from, const caf::node_id& node, const session::call_item& item);

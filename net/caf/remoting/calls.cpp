@@ -21,9 +21,9 @@ bool is_call(const caf::mailbox_element& element) {
          && element.sender;
 }
 
-session::call_deadline deadline_of(const caf::mailbox_element& element) {
+session::call_terms terms_of(const caf::mailbox_element& element) {
   auto* source = is_call(element) ? dynamic_cast<call_source*>(element.sender->get()) : nullptr;
-  return source != nullptr ? source->deadline_of(element.mid) : session::call_deadline{};
+  return source != nullptr ? source->terms_of(element.mid) : session::call_terms{};
 }
 
 caf::error sender_is_not_caller() {
@@ -33,9 +33,9 @@ caf::error sender_is_not_caller() {
 
 outgoing_call call_of(const caf::mailbox_element& element) {
 #if CAF_VERSION_MAJOR < 1
-  return {element.sender, element.mid, element.copy_content_to_message(), deadline_of(element)};
+  return {element.sender, element.mid, element.copy_content_to_message(), terms_of(element)};
 #else
-  return {element.sender, element.mid, element.payload, deadline_of(element)};
+  return {element.sender, element.mid, element.payload, terms_of(element)};
 #endif
 }
 

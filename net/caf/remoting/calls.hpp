@@ -31,18 +31,19 @@ inline constexpr std::uint64_t call_id_mark = std::uint64_t{1} << 58U;
 
 [[nodiscard]] bool is_call(const caf::mailbox_element& element);
 
-/// A sender of calls that knows their deadlines.
+/// A sender of calls that knows their terms.
 class call_source {
 public:
   /// Any thread.
-  [[nodiscard]] virtual session::call_deadline deadline_of(caf::message_id id) = 0;
+  [[nodiscard]] virtual session::call_terms terms_of(caf::message_id id) = 0;
 
 protected:
   ~call_source() = default;
 };
 
-/// By `deadline_now`. Only a call of this node has one: CAF keeps other timeouts to their senders.
-[[nodiscard]] session::call_deadline deadline_of(const caf::mailbox_element& element);
+/// Its times are by `deadline_now`. Only a call of this node has any: CAF keeps other timeouts to
+/// their senders.
+[[nodiscard]] session::call_terms terms_of(const caf::mailbox_element& element);
 
 /// For a handler that sends a request to the sender of a call.
 [[nodiscard]] caf::error sender_is_not_caller();
@@ -52,7 +53,7 @@ struct outgoing_call {
   caf::strong_actor_ptr sender;
   caf::message_id id;
   caf::message content;
-  session::call_deadline deadline{};
+  session::call_terms terms{};
 };
 
 /// The element stays as it is. REQUIRES: is_call(element).

@@ -14,6 +14,12 @@ constexpr const char* lost_reply_mark = "the request was handled, but its reply 
 constexpr const char* no_room_mark =
   "the singleton has no room for another idempotency key: try again later, shorten "
   "durable_options::remember, or use more singletons";
+constexpr const char* not_yet_mark =
+  "the handler cannot answer yet, and nothing has changed: to wait for it, use request_once, "
+  "request_retrying or a call with JSON, on a node of 0.9.0 or later";
+constexpr const char* wait_timed_out_mark =
+  "the handler cannot answer yet, and nothing has changed: send the request again to wait longer";
+constexpr const char* too_many_waiters_mark = "too many calls wait for this key to change";
 constexpr const char* ending_mark = "the instance was ending: resend the request";
 
 } // namespace
@@ -24,6 +30,12 @@ error_mark mark_of(const caf::error& error) {
   };
   if (has(errc::outcome_unknown, lost_reply_mark))
     return error_mark::lost_reply;
+  if (has(errc::busy, not_yet_mark))
+    return error_mark::not_yet;
+  if (has(errc::timed_out, wait_timed_out_mark))
+    return error_mark::wait_timed_out;
+  if (has(errc::overloaded, too_many_waiters_mark))
+    return error_mark::too_many_waiters;
   return has(errc::overloaded, no_room_mark) ? error_mark::no_room_for_key : error_mark::none;
 }
 
@@ -37,6 +49,20 @@ caf::error lost_reply(const std::string& why) {
 
 caf::error no_room_for_key() {
   return make_error(errc::overloaded, no_room_mark);
+}
+
+caf::error handler_says_not_yet() {
+  return make_error(errc::busy, not_yet_mark);
+}
+
+caf::error wait_timed_out() {
+  return make_error(errc::timed_out, wait_timed_out_mark);
+}
+
+caf::error too_many_waiters(std::size_t limit) {
+  return make_error(errc::overloaded, too_many_waiters_mark
+                                        + ("; the limit is " + std::to_string(limit))
+                                        + ": try again in a second, or spread them over more keys");
 }
 
 caf::error instance_is_ending() {

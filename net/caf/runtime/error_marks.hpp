@@ -6,6 +6,7 @@
 /// Each is marked by fixed words, which are a part of the wire format. An error has no other place
 /// for a mark: 0.3.0 compares these words, and reads only an error that has exactly one string.
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 
@@ -21,6 +22,11 @@ enum class error_mark : std::uint8_t {
   lost_reply,
   /// There will be room when other calls have ended.
   no_room_for_key,
+  /// C20: the handler has said "not yet" to a try that does not wait.
+  not_yet,
+  /// C20: the singleton has ended the wait, or has no room for it. No try has run.
+  wait_timed_out,
+  too_many_waiters,
 };
 
 [[nodiscard]] error_mark mark_of(const caf::error& error);
@@ -35,6 +41,11 @@ enum class error_mark : std::uint8_t {
 
 /// A singleton's error for an idempotency key that it has no room for. The code is overloaded.
 [[nodiscard]] caf::error no_room_for_key();
+
+/// The errors with those three marks. Their codes are busy, timed_out and overloaded.
+[[nodiscard]] caf::error handler_says_not_yet();
+[[nodiscard]] caf::error wait_timed_out();
+[[nodiscard]] caf::error too_many_waiters(std::size_t limit);
 
 /// A durable instance's error for a request that no handler has seen. The code is not_delivered.
 [[nodiscard]] caf::error instance_is_ending();

@@ -75,7 +75,7 @@ struct mailbox_limit::state final : backlog {
   std::atomic<std::uint64_t> lost = 0;
   std::atomic<bool> has_reported = false;
   std::atomic<bool> is_in_turn = false;
-  std::shared_ptr<time_point> request_arrival;
+  std::shared_ptr<session::admitted_request> current_request;
   /// Of the last call that was admitted with one.
   std::atomic<time_point> newest_deadline{};
   /// Only the actor's thread uses it.
@@ -88,14 +88,14 @@ class mailbox_limit::ticket {
 public:
   ticket(state& limit, const caf::mailbox_element& message, const arrival& known)
       : share_(&limit, waiting_message_bytes + known.bytes),
-        deadline_(known.deadline),
-        arrived_(has_deadline() || (limit.request_arrival && wants_answer(message)) ? deadline_now()
+        terms_(known.terms),
+        arrived_(has_deadline() || (limit.current_request && wants_answer(message)) ? deadline_now()
                                                                                     : time_point{}),
         is_request_(wants_answer(message)) {
     if (is_request_)
       limit.request_bytes.fetch_add(share_.bytes(), std::memory_order_relaxed);
     if (has_deadline())
-      limit.newest_deadline.store(deadline_.at, std::memory_order_relaxed);
+      limit.newest_deadline.store(terms_.deadline.at, std::memory_order_relaxed);
   }
   ~ticket() {
     if (is_request_)
@@ -104,7 +104,7 @@ public:
   ticket(const ticket&) = delete;
   ticket& operator=(const ticket&) = delete;
 
-  [[nodiscard]] bool has_deadline() const { return deadline_.at != session::no_deadline; }
+  [[nodiscard]] bool has_deadline() const { return terms_.deadline.at != session::no_deadline; }
   [[nodiscard]] bool is_request() const { return is_request_; }
   [[nodiscard]] state& limit() const { return state::of(share_); }
 
@@ -118,8 +118,8 @@ public:
       refuse(call, caf_version < 10000 ? why : corrected_reply(why), nullptr);
       return true;
     }
-    if (const auto& noted = limit().request_arrival)
-      *noted = arrived_;
+    if (const auto& noted = limit().current_request)
+      *noted = {arrived_, terms_};
     if (!has_deadline() || may_begin(deadline_now()))
       return false;
     // Without a context, because this worker stays busy with the backlog.
@@ -132,14 +132,14 @@ public:
 
 private:
   [[nodiscard]] bool may_begin(time_point now) const {
-    if (!deadline_.is_soft)
-      return limit().late.may_begin(now, arrived_, deadline_.at);
-    return limit().late.may_begin_soft(now, arrived_, deadline_.at,
+    if (!terms_.deadline.is_soft)
+      return limit().late.may_begin(now, arrived_, terms_.deadline.at);
+    return limit().late.may_begin_soft(now, arrived_, terms_.deadline.at,
                                        limit().newest_deadline.load(std::memory_order_relaxed));
   }
 
   backlog::share share_;
-  session::call_deadline deadline_;
+  session::call_terms terms_;
   time_point arrived_;
   bool is_request_;
 };
@@ -318,11 +318,11 @@ private:
 
 mailbox_limit::mailbox_limit(const caf::strong_actor_ptr& instance, std::string key,
                              std::shared_ptr<const mailbox_settings> settings,
-                             std::shared_ptr<time_point> request_arrival)
+                             std::shared_ptr<session::admitted_request> current_request)
     : state_(new state{std::move(key), std::move(settings)}),
       counts_local_content_(state_.get()->settings().bound.counts_local_content()) {
   auto& limit = state::of(state_);
-  limit.request_arrival = std::move(request_arrival);
+  limit.current_request = std::move(current_request);
   limit.instance = instance->get();
   limit.actor = dynamic_cast<caf::scheduled_actor*>(instance->get());
 #if CAF_VERSION_MAJOR < 1

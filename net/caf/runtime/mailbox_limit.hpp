@@ -13,7 +13,7 @@
 #include <caf/mailbox_element.hpp>
 
 #include "libpaxtor/base/time.hpp"
-#include "libpaxtor/session/singleton/late_calls.hpp"
+#include "libpaxtor/session/singleton/call_terms.hpp"
 #include "net/caf/runtime/backlog.hpp"
 #include "net/caf/runtime/types.hpp"
 
@@ -26,7 +26,7 @@ namespace paxtor::net {
 struct arrival {
   /// The size of its content. 0 if nobody has measured it.
   std::size_t bytes = 0;
-  session::call_deadline deadline{};
+  session::call_terms terms{};
   /// In a handle of this process.
   bool has_waited = false;
 };
@@ -35,11 +35,11 @@ struct arrival {
 /// while `.await` or `skip` puts it aside. Any thread may call it, while it keeps the actor alive.
 class mailbox_limit {
 public:
-  /// If `request_arrival` is set, the instance finds there when its current request was admitted.
+  /// If `current_request` is set, the instance finds there what is known of its current request.
   /// That costs a reading of the clock for each request.
   mailbox_limit(const caf::strong_actor_ptr& instance, std::string key,
                 std::shared_ptr<const mailbox_settings> settings,
-                std::shared_ptr<time_point> request_arrival = nullptr);
+                std::shared_ptr<session::admitted_request> current_request = nullptr);
 
   /// True: enqueue `message`, which may be a new element now. False: it is refused, and its sender
   /// or the log has been told. It runs no code of the user.

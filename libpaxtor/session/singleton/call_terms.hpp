@@ -1,0 +1,45 @@
+#pragma once
+
+/// \file
+/// What travels with a call beside its message, and so is no part of its idempotency.
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "libpaxtor/base/time.hpp"
+#include "libpaxtor/session/singleton/late_calls.hpp"
+
+namespace paxtor::session {
+
+/// Few calls have these.
+struct call_notes {
+  /// As the header traceparent. Empty: none.
+  std::string trace{};
+  /// C20: not 0 if the caller waits for the handler to say more than "not yet". It is random, and
+  /// all tries of the call have the same.
+  std::uint64_t wait_ticket = 0;
+  /// When that wait began.
+  time_point waits_since{};
+  /// The client has sent no idempotency key, and the caller's node has added one for the wait.
+  bool has_added_key = false;
+};
+
+struct call_terms {
+  call_deadline deadline{};
+  /// Null: there are none.
+  std::shared_ptr<const call_notes> notes{};
+};
+
+/// The request that an instance is handling.
+struct admitted_request {
+  /// Zero: it has not come through a handle.
+  time_point arrived{};
+  call_terms terms{};
+};
+
+/// Begins the hint by which a caller ends its wait. The ticket follows in decimal digits.
+inline constexpr std::string_view end_wait_prefix = "end wait ";
+
+} // namespace paxtor::session
