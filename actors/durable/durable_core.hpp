@@ -234,7 +234,7 @@ private:
   /// None: its handler has said "not yet".
   [[nodiscard]] std::optional<call_answer> run_json_call(const json_call& call);
 
-  // -- durable_waiters.cpp: calls that wait (C20) -------------------------------------------------
+  // -- durable_waiters.cpp: calls that wait (C21) -------------------------------------------------
   [[nodiscard]] trace_context trace_of_request() const {
     return terms_.notes ? trace_context{terms_.notes->trace} : trace_context{};
   }

@@ -1,4 +1,4 @@
-// C20: the calls that wait in a durable_core. session::waiting_calls has the rules.
+// C21: the calls that wait in a durable_core. session::waiting_calls has the rules.
 
 #include <charconv>
 #include <memory>
@@ -51,7 +51,7 @@ public:
     if (is_full)
       report_full_room();
     auto error =
-      is_full ? net::too_many_waiters(session::waiting_calls::max_calls) : net::wait_timed_out();
+      is_full ? net::too_many_waiters(session::max_waiting_calls) : net::wait_timed_out();
     core_->reply({std::move(promise_), caf::make_message(std::move(error)),
                   actors::type_meter::clock::now(), is_full},
                  held);
@@ -62,7 +62,7 @@ private:
     thread_local net::log_limiter refusals{std::chrono::seconds{10}};
     core_->meter_->count_error();
     refusals.log(net::level::warn, "refusing calls, because too many wait for one key to change",
-                 {{"name", core_->instance_->key()}, {"limit", session::waiting_calls::max_calls}});
+                 {{"name", core_->instance_->key()}, {"limit", session::max_waiting_calls}});
   }
 
   durable_core* core_;

@@ -32,7 +32,7 @@ enum class json_reply_kind : std::uint8_t {
 /// In the place of the errc: the text begins with the code of `make_app_error`, which ends at the
 /// first colon. A node of 0.3.0 reads only the lowest byte, which is errc::none.
 inline constexpr std::uint32_t app_error_number = 0x100;
-/// In the same place, with `not_handled`: the handler has said "not yet" (C20). A node of 0.8.0
+/// In the same place, with `not_handled`: the handler has said "not yet" (C21). A node of 0.8.0
 /// reads errc::busy.
 inline constexpr std::uint32_t not_yet_number = 0x200 + static_cast<std::uint32_t>(errc::busy);
 

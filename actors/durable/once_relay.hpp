@@ -32,7 +32,7 @@ namespace paxtor::actors {
 step_after_reply(session::once_caller& rules, const caf::error& error, bool caller_waits);
 /// The notes of a call that has `trace`. Null: it has none.
 [[nodiscard]] std::shared_ptr<const session::call_notes> notes_with(const trace_context& trace);
-/// C20: the notes for the further tries of a call that has had `first`, with a new ticket.
+/// C21: the notes for the further tries of a call that has had `first`, with a new ticket.
 [[nodiscard]] session::call_notes
 notes_for_wait(const std::shared_ptr<const session::call_notes>& first, time_point since);
 /// errc::outcome_unknown. `why` is as in "its last try failed".
@@ -64,7 +64,7 @@ public:
   /// node leaves. Returns the number of the try.
   std::uint64_t ask(const caf::strong_actor_ptr& target, caf::message request,
                     session::call_terms terms, std::function<void(caf::message)> done);
-  /// C20: the caller of such a try, which waits at `target`, has hung up. Its reply still comes.
+  /// C21: the caller of such a try, which waits at `target`, has hung up. Its reply still comes.
   void end_wait_of_try(const caf::strong_actor_ptr& target, std::uint64_t number);
 
   void take(caf::mailbox_element_ptr element, net::executor* context) override;
@@ -108,7 +108,7 @@ private:
   void on_request(caf::mailbox_element& element, net::executor* context);
   void on_reply(caf::mailbox_element& element, net::executor* context);
   void send_try(std::uint64_t number, net::executor* context);
-  /// C20: the caller of a waiting call has ended.
+  /// C21: the caller of a waiting call has ended.
   void end_wait_of_call(std::uint64_t number);
   void retry_after(std::uint64_t number, duration pause);
   static void give_up(const call& open, const std::string& why, net::executor* context);

@@ -79,7 +79,7 @@ using message_order_atom = detail::atom<"pxMsgOrder">;
 using level_atom = detail::atom<"pxLevel">;
 /// Host -> an instance that its wake time has started, ahead of the first caller's messages.
 using has_caller_atom = detail::atom<"pxCaller">;
-/// Host -> an instance whose handles are closed for a hand-over (C20).
+/// Host -> an instance whose handles are closed for a hand-over (C21).
 using return_waiters_atom = detail::atom<"pxUnwait">;
 /// Test kit -> host -> its durable instances: the time of day has jumped.
 using time_moved_atom = detail::atom<"pxTimeMove">;

@@ -42,7 +42,7 @@ public:
 
   /// Starts the singleton if needed, but only if a host has offered this call for this key.
   /// `on_result` runs once, perhaps before this returns, and may make the next call.
-  /// `on_wait` runs if its handler says "not yet", and the call begins to wait (C20).
+  /// `on_wait` runs if its handler says "not yet", and the call begins to wait (C21).
   void call(json_request request, result_handler on_result,
             std::function<void(call_id)> on_wait = {});
 

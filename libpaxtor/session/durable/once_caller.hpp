@@ -14,7 +14,7 @@
 
 namespace paxtor::session {
 
-/// C20: when the singleton ends a wait that began at `since`. That is a little before the caller's
+/// C21: when the singleton ends a wait that began at `since`. That is a little before the caller's
 /// `deadline`, because only the singleton can say that the call has not run and never will.
 [[nodiscard]] time_point end_of_wait(time_point since, time_point deadline);
 
@@ -38,7 +38,7 @@ public:
   /// Give the caller `outcome_unknown`. This try's error says that nothing ran, but an earlier try
   /// may have run. A caller that believed the error would send the request again under a new key.
   struct report_unknown {};
-  /// C20: give the caller the error of a wait that has timed out. No try has run.
+  /// C21: give the caller the error of a wait that has timed out. No try has run.
   struct report_timeout {};
   using step = std::variant<retry, pass_reply, report_unknown, report_timeout>;
 
@@ -54,9 +54,9 @@ public:
   /// was not kept. Another try would only hear the same.
   [[nodiscard]] static step on_reply_lost() { return pass_reply{}; }
 
-  /// C20, in place of `on_reply`: the handler has said "not yet". All further tries ask to wait.
+  /// C21, in place of `on_reply`: the handler has said "not yet". All further tries ask to wait.
   [[nodiscard]] step on_not_yet(time_point now, bool caller_waits);
-  /// C20, in place of `on_reply`: the singleton has ended the wait, or has no room for it.
+  /// C21, in place of `on_reply`: the singleton has ended the wait, or has no room for it.
   [[nodiscard]] step on_wait_ended(time_point now, errc code, bool caller_waits);
   /// The caller has hung up. A try that is still on its way must not begin, so its deadline is now.
   void end_wait(time_point now) { deadline_ = std::min(deadline_, now); }

@@ -48,7 +48,7 @@ struct turn_failure {
     no_handler,
     /// The handler of a transactional type has thrown an application's error, which is its answer.
     refusal,
-    /// C20: the handler of a call cannot answer yet. Only the runner makes this kind.
+    /// C21: the handler of a call cannot answer yet. Only the runner makes this kind.
     not_yet,
   };
 
@@ -72,10 +72,10 @@ struct incoming_call {
     /// 0: the call never expires.
     std::uint64_t expires_ms = 0;
     request_hash request{};
-    /// Not 0: the caller's node has added the key for a wait (C20), and sends no try after this
+    /// Not 0: the caller's node has added the key for a wait (C21), and sends no try after this
     /// time. So its receipt is kept only so long, and only if the handler has changed something.
     std::uint64_t needed_for_ms = 0;
-    /// C20: it waits at this instance, which has found the key fresh before.
+    /// C21: it waits at this instance, which has found the key fresh before.
     bool has_waited = false;
   };
 
@@ -117,7 +117,7 @@ struct call_result {
   };
   /// The turn was not undone, so the instance ends. The driver sends no reply.
   struct instance_ends {};
-  /// C20: the turn is undone, and has left no receipt.
+  /// C21: the turn is undone, and has left no receipt.
   struct not_yet {};
 
   /// With a `turn_failure`, the turn is undone.

@@ -42,7 +42,7 @@ public:
   // Changes outside a turn, as by the actor's function, are saved too, and cannot be undone.
   /// Call it for each change of the value or the rows. Calls that wait run again after it.
   void on_change() { ++changes_; }
-  /// C20: this turn will be undone when its handler has returned. Returns why it cannot.
+  /// C21: this turn will be undone when its handler has returned. Returns why it cannot.
   [[nodiscard]] std::optional<problem> on_not_yet();
   [[nodiscard]] bool is_not_yet() const { return turn_ && turn_->is_not_yet; }
   /// Call it before the value changes.

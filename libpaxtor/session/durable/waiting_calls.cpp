@@ -19,9 +19,9 @@ void waiting_calls::add(const terms& wait, std::unique_ptr<waiter> call) {
   after_turn();
   if (call->run())
     return;
-  for (auto next = calls_.begin(); calls_.size() >= max_calls && next != calls_.end();)
+  for (auto next = calls_.begin(); calls_.size() >= max_waiting_calls && next != calls_.end();)
     next = next->call->has_left() ? erase(next) : std::next(next);
-  if (calls_.size() >= max_calls)
+  if (calls_.size() >= max_waiting_calls)
     return end(*call, wait_end::no_room);
   // A call that has come from another instance keeps its age.
   auto place = calls_.end();

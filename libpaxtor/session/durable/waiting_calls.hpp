@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// C20: the calls to one instance whose handler has said "not yet".
+/// C21: the calls to one instance whose handler has said "not yet".
 
 #include <cstddef>
 #include <cstdint>
@@ -17,6 +17,9 @@
 namespace paxtor::session {
 
 class turn_runner;
+
+/// Of one instance.
+inline constexpr std::size_t max_waiting_calls = 1000;
 
 /// Why a call waits no longer, although its handler has not answered it.
 enum class wait_end : std::uint8_t {
@@ -55,8 +58,6 @@ public:
 /// - `settle` runs all the rest, but spends at most a third of the time on that.
 class waiting_calls {
 public:
-  static constexpr std::size_t max_calls = 1000;
-
   struct terms {
     /// As in call_notes.
     std::uint64_t ticket = 0;

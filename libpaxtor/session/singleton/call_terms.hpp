@@ -17,7 +17,7 @@ namespace paxtor::session {
 struct call_notes {
   /// As the header traceparent. Empty: none.
   std::string trace{};
-  /// C20: not 0 if the caller waits for the handler to say more than "not yet". It is random, and
+  /// C21: not 0 if the caller waits for the handler to say more than "not yet". It is random, and
   /// all tries of the call have the same.
   std::uint64_t wait_ticket = 0;
   /// When that wait began.

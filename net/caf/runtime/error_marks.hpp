@@ -22,9 +22,9 @@ enum class error_mark : std::uint8_t {
   lost_reply,
   /// There will be room when other calls have ended.
   no_room_for_key,
-  /// C20: the handler has said "not yet" to a try that does not wait.
+  /// C21: the handler has said "not yet" to a try that does not wait.
   not_yet,
-  /// C20: the singleton has ended the wait, or has no room for it. No try has run.
+  /// C21: the singleton has ended the wait, or has no room for it. No try has run.
   wait_timed_out,
   too_many_waiters,
 };

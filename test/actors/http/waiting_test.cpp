@@ -1,4 +1,4 @@
-// C20: calls whose handler says "not yet", over HTTP and from C++. test/unit/waiting_calls_test.cpp
+// C21: calls whose handler says "not yet", over HTTP and from C++. test/unit/waiting_calls_test.cpp
 // has the rules.
 
 #include <atomic>
@@ -148,7 +148,7 @@ struct queues {
 
 } // namespace
 
-TEST_CASE_FIXTURE(queues, "C20: each job goes to one poller, the oldest first") {
+TEST_CASE_FIXTURE(queues, "C21: each job goes to one poller, the oldest first") {
   choose_each_node();
   auto& first = poll();
   auto second = poll_once(caf::get_atom_v);
@@ -162,7 +162,7 @@ TEST_CASE_FIXTURE(queues, "C20: each job goes to one poller, the oldest first") 
   CHECK(post("q/take", "", "Idempotency-Key: third\r\n").json()["reply"] == 3);
 }
 
-TEST_CASE_FIXTURE(queues, "C20: a call that must wait longer holds up no later one") {
+TEST_CASE_FIXTURE(queues, "C21: a call that must wait longer holds up no later one") {
   auto& late = poll("q/size?timeout=60s", "2");
   auto& early = poll("q/size?timeout=60s", "1");
   put(7);
@@ -171,7 +171,7 @@ TEST_CASE_FIXTURE(queues, "C20: a call that must wait longer holds up no later o
   CHECK(next_answer(late).json()["reply"] == 2);
 }
 
-TEST_CASE_FIXTURE(queues, "C20: a wait saves nothing, and its timeout says not_done") {
+TEST_CASE_FIXTURE(queues, "C21: a wait saves nothing, and its timeout says not_done") {
   choose_each_node();
   put(1);
   const auto before = version();
@@ -190,7 +190,7 @@ TEST_CASE_FIXTURE(queues, "C20: a wait saves nothing, and its timeout says not_d
   CHECK(version() == before);
 }
 
-TEST_CASE_FIXTURE(queues, "C20: a reader without an idempotency key leaves no receipt") {
+TEST_CASE_FIXTURE(queues, "C21: a reader without an idempotency key leaves no receipt") {
   auto& reader = poll("q/size?timeout=60s", "1");
   put(1);
   REQUIRE(next_answer(reader).status == 200);
@@ -203,7 +203,7 @@ TEST_CASE_FIXTURE(queues, "C20: a reader without an idempotency key leaves no re
   CHECK(size_of("q") == size_of("r"));
 }
 
-TEST_CASE_FIXTURE(queues, "C20: a poller that has gone takes no job") {
+TEST_CASE_FIXTURE(queues, "C21: a poller that has gone takes no job") {
   choose_each_node();
   SUBCASE("its client has hung up") {
     auto& client = poll();
@@ -233,7 +233,7 @@ TEST_CASE_FIXTURE(queues, "C20: a poller that has gone takes no job") {
   CHECK(post("q/size", "0").json()["reply"] == 1);
 }
 
-TEST_CASE_FIXTURE(queues, "C20: a poller whose node has crashed takes no job") {
+TEST_CASE_FIXTURE(queues, "C21: a poller whose node has crashed takes no job") {
   auto& host = cluster.host_of("q");
   node = &cluster.node(host.name() == "n1" ? "n2" : "n1");
   poll();
@@ -243,7 +243,7 @@ TEST_CASE_FIXTURE(queues, "C20: a poller whose node has crashed takes no job") {
   CHECK(post("q/size", "0").json()["reply"] == 1);
 }
 
-TEST_CASE_FIXTURE(queues, "C20: waiters come through a move or a crash, and keep their order") {
+TEST_CASE_FIXTURE(queues, "C21: waiters come through a move or a crash, and keep their order") {
   auto& keyless = poll();
   auto once = poll_once(caf::get_atom_v);
   auto& keyed = poll("q/take?timeout=60s", "", "Idempotency-Key: k\r\n");
@@ -265,13 +265,13 @@ TEST_CASE_FIXTURE(queues, "C20: waiters come through a move or a crash, and keep
   CHECK(next_answer(keyed).json()["reply"] == 3);
 }
 
-TEST_CASE_FIXTURE(queues, "C20: a timeout after a crash still says not_done") {
+TEST_CASE_FIXTURE(queues, "C21: a timeout after a crash still says not_done") {
   auto& client = poll("q/take?timeout=8s");
   cluster.host_of("q").crash();
   CHECK(next_answer(client).status == 412);
 }
 
-TEST_CASE("C20: a waiter keeps its instance awake, also on a key without state") {
+TEST_CASE("C21: a waiter keeps its instance awake, also on a key without state") {
   queues world{200ms};
   auto& client = world.poll("empty/take?timeout=60s");
   const int runs = said_not_yet;
@@ -286,7 +286,7 @@ TEST_CASE("C20: a waiter keeps its instance awake, also on a key without state")
   world.cluster.wait_until("its own", [&] { return world.cluster.find_host("empty") == nullptr; });
 }
 
-TEST_CASE_FIXTURE(queues, "C20: an alarm is a change") {
+TEST_CASE_FIXTURE(queues, "C21: an alarm is a change") {
   REQUIRE(node->request<void>(handle(), caf::put_atom_v));
   std::future<caf::expected<bool>> rung;
   await_waiters(1, [&] {
@@ -297,7 +297,7 @@ TEST_CASE_FIXTURE(queues, "C20: an alarm is a change") {
   CHECK(rung.get() == true);
 }
 
-TEST_CASE_FIXTURE(queues, "C20: callers that cannot wait hear what to do") {
+TEST_CASE_FIXTURE(queues, "C21: callers that cannot wait hear what to do") {
   const auto plain = node->request<int>(handle(), caf::get_atom_v);
   CHECK(paxtor::code_of(plain.error()) == errc::busy);
   CHECK(paxtor::describe(plain.error()).find("request_once") != std::string::npos);
@@ -312,8 +312,8 @@ TEST_CASE_FIXTURE(queues, "C20: callers that cannot wait hear what to do") {
   CHECK(heard.value().find("only the handler of a request or a call") != std::string::npos);
 }
 
-TEST_CASE_FIXTURE(queues, "C20: a key refuses waiters beyond its limit, and serves other calls") {
-  constexpr int limit = paxtor::session::waiting_calls::max_calls;
+TEST_CASE_FIXTURE(queues, "C21: a key refuses waiters beyond its limit, and serves other calls") {
+  constexpr int limit = paxtor::session::max_waiting_calls;
   const auto answers = std::make_shared<std::atomic<int>>();
   await_waiters(limit, [&] {
     node->spawn([this, answers](caf::event_based_actor* self) {
@@ -332,7 +332,7 @@ TEST_CASE_FIXTURE(queues, "C20: a key refuses waiters beyond its limit, and serv
   CHECK(eventually([&] { return *answers == limit; }));
 }
 
-TEST_CASE("C20: a node refuses waiters beyond its limit, and serves other calls to their key") {
+TEST_CASE("C21: a node refuses waiters beyond its limit, and serves other calls to their key") {
   const file_limit limit{1024};
   queues world;
   // One key may have 108 other calls.
@@ -347,7 +347,7 @@ TEST_CASE("C20: a node refuses waiters beyond its limit, and serves other calls 
   world.poll("r/take?timeout=60s");
 }
 
-TEST_CASE_FIXTURE(queues, "C20: a node that stops ends the waits of its clients") {
+TEST_CASE_FIXTURE(queues, "C21: a node that stops ends the waits of its clients") {
   node = &cluster.node(cluster.host_of("q").name() == "n1" ? "n2" : "n1");
   auto& client = poll();
   node->stop();

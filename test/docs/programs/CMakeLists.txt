@@ -1,5 +1,5 @@
 # Builds the programs that the guides quote, and runs them and the examples.
-set(programs shop tour deploy_test guides_test locks_test moves_test service_test)
+set(programs shop tour deploy_test guides_test locks_test moves_test service_test waiting_test)
 # It drops the handle of an always-on singleton, as the guide does.
 set_source_files_properties(guides_test.cpp PROPERTIES COMPILE_OPTIONS -Werror=unused-result)
 if(CAF_VERSION VERSION_GREATER_EQUAL 1)
