@@ -14,7 +14,7 @@ from pathlib import Path
 
 PUBLIC_HEADERS = ("admin", "adopt", "cluster", "config", "document", "durable", "durable_map",
                   "error", "grant", "key", "node_options", "once",
-                  "options", "reports", "singleton_context", "subscription")
+                  "options", "reports", "singleton_context", "subscription", "trace")
 # Functions that only CAF and nlohmann-json call.
 HOOKS = {"fields", "inspect", "to_json", "from_string", "from_integer", "message_types", "on_exit"}
 UNITS = {"": 1, "bytes": 1, "s": 1, "ms": 1, "KiB": 2**10, "MiB": 2**20, "GiB": 2**30}
