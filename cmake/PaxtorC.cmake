@@ -24,8 +24,8 @@ paxtor_unity(paxtor_c)
 
 # A static library that was compiled without -fPIC cannot be a part of it. The rest of Paxtor must still build.
 set(paxtor_not_pic "")
-foreach(dependency IN ITEMS CAF::core CAF::io OpenSSL::SSL OpenSSL::Crypto SQLite::SQLite3 spdlog::spdlog fmt::fmt
-                            prometheus-cpp::core libuv::uv)
+foreach(dependency IN ITEMS CAF::core CAF::io OpenSSL::SSL OpenSSL::Crypto SQLite::SQLite3 SQLite3::SQLite3
+                            spdlog::spdlog fmt::fmt prometheus-cpp::core libuv::uv libuv::uv_a)
   set(archive "")
   if(TARGET ${dependency})
     get_target_property(is_imported ${dependency} IMPORTED)
@@ -43,7 +43,10 @@ foreach(dependency IN ITEMS CAF::core CAF::io OpenSSL::SSL OpenSSL::Crypto SQLit
     endif()
   endif()
 endforeach()
-if(paxtor_not_pic)
+add_custom_target(paxtor_c_if_possible) # for tools/install
+if(NOT paxtor_not_pic)
+  add_dependencies(paxtor_c_if_possible paxtor_c)
+else()
   list(JOIN paxtor_not_pic ", " archives)
   message(STATUS "The C library, paxtor::mutex and Python's locks are left out. "
                  "To get them, compile with -fPIC: ${archives}")

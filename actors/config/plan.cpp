@@ -349,12 +349,9 @@ caf::expected<plan> make_plan(const node_options& options) {
   if (result.options.name.empty())
     result.options.name = data_dir::owner_of(options.data_dir);
   if (result.options.name.empty()) {
-    // A directory keeps the first name for good, so that one must be unique from the start.
+    // A directory keeps the first name for good.
     result.may_change_name = options.data_dir.empty();
-    const auto usual = default_name();
-    const bool is_voter = std::ranges::any_of(
-      options.voters, [&](const std::string& voter) { return voter.starts_with(usual + '='); });
-    result.options.name = result.may_change_name || is_voter ? usual : with_random_suffix(usual);
+    result.options.name = default_name();
   }
   constexpr step steps[] = {check_each,      expand_alone,   check_voters, check_standby,
                             check_addresses, check_times,    check_tls,    check_guardian,

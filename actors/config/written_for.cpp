@@ -45,7 +45,8 @@ result<actors::release_policies> actors::policies_for(const std::string& written
                           .subscription_is_activity = knows_0_8,
                           .passivation_ends_await = release != release_number(0, 8),
                           .moves_need_probe = knows_0_9,
-                          .offer_hides_reason = knows_0_9,
+                          .offers_are_brief = knows_0_9,
+                          .drain_watches_lease = knows_0_9,
                           .closes_idle_connections = knows_0_9,
                           .sheds_calls_without_key = knows_0_9};
 }

@@ -40,9 +40,12 @@ struct release_policies {
   bool passivation_ends_await = true;
   /// The automatic rebalance moves singletons to this host only if the leader can dial it.
   bool moves_need_probe = true;
-  /// An automatic move sets `reason()` only with the exit message. Otherwise it does so at once,
-  /// and an instance that has read it moves at any cost.
-  bool offer_hides_reason = true;
+  /// An automatic move does not wait for jobs, waits only briefly for replies, and sets `reason()`
+  /// with the exit message. Otherwise it waits as a drain does before it is declined, and sets the
+  /// reason at once. An instance that has read that reason moves at any cost.
+  bool offers_are_brief = true;
+  /// A host that drains hands over everything when its lease runs short, without a successor.
+  bool drain_watches_lease = true;
   /// An idle HTTP connection is closed if its place or its descriptor is needed.
   bool closes_idle_connections = true;
   /// An overloaded key may drop a late HTTP call that has no idempotency key.

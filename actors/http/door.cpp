@@ -115,7 +115,6 @@ caf::error door::serve_all(const actors::plan& what) {
   options.room = capacity::for_descriptors(actors::descriptors_beside_links());
   if (what.options.http_calls) {
     max_calls_ = options.room.max_kept();
-    sheds_without_key_ = what.policies.sheds_calls_without_key;
     options.keeps_alive = what.policies.keeps_http_connections;
     options.closes_idle = what.policies.closes_idle_connections;
   }
@@ -222,7 +221,7 @@ void door::call(request what, const responder& client) {
                  to_string(errc::not_joined)});
   if (!caller_) {
     std::lock_guard guard{mutex_};
-    caller_.emplace(client.loop(), cluster{node_}, max_calls_, sheds_without_key_);
+    caller_.emplace(client.loop(), cluster{node_}, max_calls_);
   }
   caller_->call(wanted.take(), send, [this, client](actors::json_caller::call_id id) {
     // Otherwise a poller that has gone would still take a job.

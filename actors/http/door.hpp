@@ -69,7 +69,6 @@ private:
   std::shared_ptr<api> api_;
   /// 0: calls are off.
   std::size_t max_calls_ = 0;
-  bool sheds_without_key_ = true;
   /// Only for the loop of `server_`.
   std::optional<actors::json_caller> caller_;
   bool refuses_calls_ = false;

@@ -464,7 +464,8 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
     agent_ = net::spawn_own_thread<agent_actor>(*sys_, std::move(setup));
   const session::host_limits limits{.move_timeout = plan_.options.move_timeout,
                                     .capacity = plan_.options.capacity,
-                                    .lease = plan_.leases.ttl - plan_.leases.margin()};
+                                    .lease = plan_.leases.ttl - plan_.leases.margin(),
+                                    .offers_are_brief = plan_.policies.offers_are_brief};
   host_ = net::spawn_own_thread<host_actor>(*sys_, plan_.options.name, unit, limits, lease_, clock_,
                                             names_->poster(), meters_, names_->mailbox_settings(),
                                             plan_.policies, holders);

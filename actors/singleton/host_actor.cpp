@@ -329,7 +329,7 @@ void host_actor::on_stop(const stop_singletons& order) {
 
 void host_actor::tick() {
   const auto now = boot_now();
-  if (lease_)
+  if (lease_ && policies_.drain_watches_lease)
     host_.on_lease(now, std::chrono::floor<duration>(std::chrono::nanoseconds{lease_->left_ns()}));
   host_.tick(now);
   flush();
@@ -513,7 +513,7 @@ void host_actor::carry_out(const session::host_output::declined& output) {
     known->second.own_messages_until.reset();
     known->second.work = 0;
     // An instance that has seen its reason may have ended its work for good, so it must not stay.
-    if (!policies_.offer_hides_reason && !known->second.state->take_back_reason())
+    if (!policies_.offers_are_brief && !known->second.state->take_back_reason())
       return host_.on_hand_over(boot_now(), {output.name, output.grant, stop_reason::move}, {});
     log_.info("a move of the automatic rebalance is called off",
               {{"name", output.name.text()}, {"why", output.reason}});
@@ -545,7 +545,7 @@ void host_actor::carry_out(const session::host_output::restarted& output) {
 }
 
 void host_actor::carry_out(const session::host_output::handing_over& output) {
-  if (output.instance.valid() && !(output.is_offered && policies_.offer_hides_reason))
+  if (output.instance.valid() && !(output.is_offered && policies_.offers_are_brief))
     instances_.at(output.instance).state->set_reason(output.reason);
   log_.info("handing over singleton", {{"name", output.name.text()},
                                        {"token", output.grant.value},

@@ -98,7 +98,7 @@ bool holds_lock(const lock_holders& holders, const caf::abstract_actor& actor) {
 } // namespace
 
 std::string host_actor::cost_of_move(const instance& running) const {
-  if (running.state->runs_jobs())
+  if (running.state->runs_jobs() && policies_.offers_are_brief)
     return job_runs_text;
   const bool holds = lock_holders_ && holds_lock(*lock_holders_, *running.actor->get());
   return holds ? "it or one of its children holds a lock" : "";
@@ -139,9 +139,12 @@ void host_actor::carry_out(const session::host_output::check_requests& output) {
   if (is_exiting && running.durable)
     return host_.on_requests_checked(boot_now(), output.instance, session::work_left::backlog,
                                      output.round);
-  if (host_.is_offered(output.instance) && !is_exiting)
+  if (host_.is_offered(output.instance) && !is_exiting) {
     if (const auto cost = cost_of_move(running); !cost.empty())
       return host_.on_cost(boot_now(), output.instance, cost);
+    if (!policies_.offers_are_brief)
+      running.state->pause_jobs();
+  }
   if (!running.own_messages_until)
     running.own_messages_until = boot_now() + own_messages_patience_;
   // A child that is in an `.await` never gets to the survey.
@@ -174,6 +177,8 @@ void host_actor::on_surveyed(local_actor_id id, bool is_for_hand_over, int pass,
   work = work_that_counts(running, work);
   if (!is_for_hand_over)
     return report_activity(running, work != 0 || running.traffic->has_new_message());
+  if (host_.is_offered(id) && !host_.awaits_offered_exit(id) && running.state->runs_jobs())
+    work |= net::work_kind::own_requests;
   running.work = work;
   using enum session::work_left;
   host_.on_requests_checked(boot_now(), id,

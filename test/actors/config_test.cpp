@@ -276,9 +276,6 @@ TEST_CASE("nodes without a name all join, although their host name and process i
 
   const folder files;
   options.data_dir = files.path;
-  CHECK(paxtor::actors::make_plan(options)->options.name.starts_with(usual + "-"));
-  options.listen = "127.0.0.1:4800";
-  options.voters = {usual + "=" + options.listen};
   CHECK(paxtor::actors::make_plan(options)->options.name == usual);
 }
 

@@ -19,7 +19,7 @@ touch project/tools/lib/usual-seconds.txt
 cat >project/CMakeLists.txt <<'CMAKE'
 cmake_minimum_required(VERSION 3.25)
 project(stub LANGUAGES NONE)
-foreach(target IN ITEMS paxtor_testing paxtor_c paxtor_program paxtor_manual)
+foreach(target IN ITEMS paxtor_testing paxtor_c_if_possible paxtor_program paxtor_manual)
   add_custom_target(${target})
 endforeach()
 install(FILES CMakeLists.txt DESTINATION lib/cmake/paxtor)

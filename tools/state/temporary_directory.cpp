@@ -37,11 +37,18 @@ bool prefers_tmp(const std::optional<temporary_space>& tmp,
 }
 
 std::optional<std::string> temporary_directory() {
-  // SQLite and std::filesystem know the other names, so scripts may rely on them.
-  for (const char* variable : {"TMPDIR", "SQLITE_TMPDIR", "TMP", "TEMP", "TEMPDIR"})
-    if (const char* path = std::getenv(variable); temporary_space_at(path))
-      return path;
+  // SQLite and std::filesystem know the other names. A script may rely on any of them for room, so
+  // none may send the files to a smaller disk than they had before.
+  const char* named = std::getenv("TMPDIR");
+  const char* of_sqlite = std::getenv("SQLITE_TMPDIR");
+  if (prefers_tmp(temporary_space_at(of_sqlite), temporary_space_at(named)))
+    return of_sqlite;
+  if (temporary_space_at(named))
+    return named;
   const auto var_tmp = temporary_space_at("/var/tmp");
+  for (const char* variable : {"TMP", "TEMP", "TEMPDIR"})
+    if (const char* path = std::getenv(variable); const auto space = temporary_space_at(path))
+      return prefers_tmp(var_tmp, space) ? "/var/tmp" : path;
   if (prefers_tmp(temporary_space_at("/tmp"), var_tmp))
     return "/tmp";
   if (var_tmp)

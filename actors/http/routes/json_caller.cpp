@@ -13,6 +13,7 @@
 
 #include "actors/client/call.hpp"
 #include "actors/durable/once_relay.hpp"
+#include "actors/node/node.hpp"
 #include "actors/singleton/singleton_proxy.hpp"
 #include "net/caf/runtime/error_marks.hpp"
 #include "net/caf/runtime/mailbox_limit.hpp"
@@ -153,13 +154,13 @@ session::once_caller::step step_after_error(session::once_caller& tries, bool ha
 
 } // namespace
 
-json_caller::json_caller(net::event_loop& loop, cluster api, std::size_t max_calls,
-                         bool sheds_without_key)
+json_caller::json_caller(net::event_loop& loop, cluster api, std::size_t max_calls)
     : loop_(loop),
       api_(std::move(api)),
       requests_(loop, api_),
       shares_(max_calls),
-      sheds_without_key_(sheds_without_key),
+      sheds_without_key_(
+        detail::call_sender::node_of(api_)->names().policies().sheds_calls_without_key),
       forget_handles_(loop, [this] { handles_.clear(); }) {}
 
 void json_caller::call(json_request request, result_handler on_result,

@@ -36,9 +36,8 @@ public:
   using call_id = std::uint64_t;
   using result_handler = std::function<void(const json_result&)>;
 
-  /// `max_calls`: see call_shares. `sheds_without_key`: as in release_policies.
-  json_caller(net::event_loop& loop, cluster api, std::size_t max_calls,
-              bool sheds_without_key = true);
+  /// `max_calls`: see call_shares.
+  json_caller(net::event_loop& loop, cluster api, std::size_t max_calls);
 
   /// Starts the singleton if needed, but only if a host has offered this call for this key.
   /// `on_result` runs once, perhaps before this returns, and may make the next call.

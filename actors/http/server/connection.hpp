@@ -57,7 +57,7 @@ struct service {
   descriptor_room descriptors{net::descriptor_limit()};
   /// False: each connection ends with its first response.
   bool keeps_alive = false;
-  /// False: a connection that was kept open stays, also if there is no room for new clients.
+  /// False: an idle connection stays, also if its place or its descriptor is needed.
   bool closes_idle = true;
   /// The node stops, so each response ends its connection.
   bool announces_close = false;

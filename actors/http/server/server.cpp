@@ -164,7 +164,9 @@ bool server::accept_one() {
 }
 
 bool server::has_room() const {
-  return clients_.size() < options_.room.max_sockets() && options_.descriptors.may_open();
+  // A new client would wait for ever if no idle connection may give way.
+  return clients_.size() < options_.room.max_sockets()
+         && (options_.descriptors.may_open() || !options_.closes_idle);
 }
 
 bool server::make_room() {
@@ -220,8 +222,10 @@ void server::free_reserve() {
   // First those that have had their last answer, or have never sent a request.
   const auto latest = clock::now() - idle_gives_way_after;
   for (const auto& [since, id] : by_age{evictable_.begin(), evictable_.lower_bound({latest, 0})})
-    with_connection(id, [&descriptors](connection& link) {
-      if (descriptors.is_short() && link.current() != connection::phase::reading)
+    with_connection(id, [this, &descriptors](connection& link) {
+      const bool is_done = link.current() == connection::phase::discarding;
+      if (descriptors.is_short() && link.current() != connection::phase::reading
+          && (is_done || options_.closes_idle))
         link.evict();
     });
   while (descriptors.is_short() && close_longest_idle()) {

@@ -349,6 +349,23 @@ TEST_CASE("http server: idle connections give their descriptors to a process tha
   }
 }
 
+TEST_CASE("http server: up to 0.8, clients may use the last descriptors, and keep them") {
+  const file_limit limit{1024};
+  const echo_server echo{432, false};
+  std::deque<line> early;
+  while (early.size() < 20)
+    early.emplace_back(echo.port);
+  REQUIRE(get(echo.port, "/livez").status == 200);
+  std::deque<paxtor::net::channel> files;
+  for (int fd = 0; (fd = ::open("/dev/null", O_RDONLY | O_CLOEXEC)) >= 0;)
+    files.emplace_back(fd);
+  files.resize(files.size() - 12);
+  std::this_thread::sleep_for(http::idle_gives_way_after + 500ms);
+  CHECK(get(echo.port, "/livez").status == 200);
+  for (auto& client : early)
+    CHECK(ask(client, "1").status == 200);
+}
+
 TEST_CASE_FIXTURE(echo_server, "http server: silent clients make room, and are told so") {
   line pooled{port};
   CHECK(ask(pooled, "1").status == 200);
