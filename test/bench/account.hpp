@@ -38,5 +38,7 @@ using statement_atom = paxtor::detail::atom<"statement">;
 inline constexpr std::chrono::milliseconds statement_time{100};
 
 void add_bench_account(caf::actor_system_config& config);
+/// The type at which the calls of `bench_waiters` wait.
+void add_bench_turnstile(caf::actor_system_config& config);
 
 } // namespace paxtor::tools

@@ -189,13 +189,14 @@ void add_save_rate(table& out, const std::string& what, const json& row) {
            fixed(row["per_s"], 0), show_us(row, "p50_us"), show_us(row, "p99_us"),
            cost("entries_per_request", 2),
            row.contains("cpu_us_per_request") ? show_us(row, "cpu_us_per_request") : "",
-           cost("allocations_per_request", 0), cost("wakeups_per_request", 1)});
+           cost("allocations_per_request", 0), cost("wakeups_per_request", 1),
+           cost("instructions_per_request", 0)});
 }
 
 void print_saves(const json& result) {
   heading("singletons: saved requests, first requests and reads");
   table rates{{"ACTOR LIVES", "CALL", ">SINGLETONS", ">CALLERS", ">REQUESTS/S", ">P50", ">P99",
-               ">ENTRIES", ">CPU", ">MALLOCS", ">WAKE-UPS"}};
+               ">ENTRIES", ">CPU", ">MALLOCS", ">WAKE-UPS", ">INSTRUCTIONS"}};
   for (const auto& row : result.value("saves", json::array()))
     add_save_rate(rates, row["once"] == true ? "request_once" : "request", row);
   for (const auto& row : result.value("transfers", json::array()))
@@ -211,8 +212,8 @@ void print_saves(const json& result) {
     add_save_rate(rates, "1 MB by to_json", result["structs"]);
   }
   rates.print(std::cout);
-  std::cout << "For each request: ENTRIES of the log; CPU time, MALLOCS and WAKE-UPS of all "
-               "processes\n";
+  std::cout << "For each request: ENTRIES of the log; CPU time, MALLOCS, WAKE-UPS and, where the "
+               "processor counts them, INSTRUCTIONS of all processes\n";
   if (!result.contains("reads"))
     return;
   heading("a read: durable singleton compared with a plain one");
@@ -221,6 +222,23 @@ void print_saves(const json& result) {
   heading("a save: one row of 10 MiB compared with a small struct");
   print_compared(result["rows"], {"ACTOR LIVES", ">STRUCT", ">ROW", ">RATIO"}, "struct_us",
                  "row_us");
+}
+
+void print_waiters(const json& result) {
+  heading("calls that wait: from the reply to a change until their answer, 100 changes a second");
+  table answers{{">WAITERS", ">KEYS", ">P50", ">P99", ">MAX"}};
+  for (const auto& row : result.value("answers", json::array()))
+    answers.add({row["waiters"].dump(), row["keys"].dump(), show_us(row, "p50_us"),
+                 show_us(row, "p99_us"), show_us(row, "max_us")});
+  answers.print(std::cout);
+  heading("saved requests a second to one key");
+  table saves{{">CALLERS", ">NO WAITER", ">1,000 WAITERS", ">RATIO"}};
+  for (const auto& row : result.value("saves", json::array()))
+    saves.add({row["callers"].dump(), fixed(row["alone_per_s"], 0), fixed(row["per_s"], 0),
+               fixed(row["ratio"], 2)});
+  saves.print(std::cout);
+  if (result.contains("error"))
+    std::cout << result["error"].get<std::string>() << '\n';
 }
 
 /// Guardians on and off side by side, as far as they were measured.
@@ -297,6 +315,16 @@ int run_bench(const bench_args& args) {
     good = run_saves(here, args, time, result) && good;
     if (text)
       print_saves(result);
+  }
+  // `all` leaves it out, because the hosts of a running cluster may be of an earlier release.
+  if (std::ranges::count(args.parts, "waiters") > 0) {
+    std::vector<std::unique_ptr<process>> hosts;
+    if (here.own)
+      hosts = start_bench_hosts(here.own->voters(), {"w1", "w2"});
+    result["waiters"] = bench_waiters(*here.node, time);
+    good = good && !result["waiters"].contains("error");
+    if (text)
+      print_waiters(result["waiters"]);
   }
   if (!text)
     std::cout << result.dump() << std::endl;
@@ -441,10 +469,10 @@ void add_measurements(CLI::App& app, command_line& line) {
   app
     .add_option("--part", args->parts,
                 "cycles, handoffs, names, saves or all; once, transfers, first, reads and struct "
-                "are parts of saves")
+                "are parts of saves; waiters runs only if it is named")
     ->delimiter(',')
     ->check(CLI::IsMember({"cycles", "handoffs", "names", "saves", "once", "transfers", "first",
-                           "reads", "struct", "all"}))
+                           "reads", "struct", "waiters", "all"}))
     ->capture_default_str();
   app
     .add_option("--in-flight", args->in_flight,

@@ -36,6 +36,7 @@ int run_bench_host(const settings& given) {
 void add_bench_types(caf::actor_system_config& config, const std::string& node) {
   add_types(config, node);
   add_bench_account(config);
+  add_bench_turnstile(config);
 }
 
 std::vector<std::unique_ptr<process>> start_bench_hosts(const std::string& voters,

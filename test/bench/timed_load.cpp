@@ -89,8 +89,8 @@ double processor_seconds(const std::vector<pid_t>& pids) {
   return sum;
 }
 
-cost_meter::cost_meter(client& node, std::vector<pid_t> processes)
-    : node_(node), processes_(std::move(processes)), first_index_(last_index()) {
+cost_meter::cost_meter(client& node, const std::vector<pid_t>& processes)
+    : node_(node), first_index_(last_index()) {
   // The singletons of the row before may still be ending. A cluster in use never rests.
   for (int looks = 0; looks < 20; ++looks) {
     std::this_thread::sleep_for(milliseconds{50});
@@ -98,26 +98,37 @@ cost_meter::cost_meter(client& node, std::vector<pid_t> processes)
       break;
   }
   // Reading /proc takes time and allocates, so it comes first here, and last in `add_to`.
-  first_wakeups_ = wakeups_of_threads(processes_);
+  for (const auto pid : processes)
+    processes_.push_back({pid, wakeups_of_threads({pid}), instruction_count{pid}});
   first_allocations_ = counted_allocations(processes_.size());
-  first_seconds_ = processor_seconds(processes_);
+  for (auto& process : processes_)
+    process.seconds = processor_seconds({process.pid});
 }
 
 void cost_meter::add_to(nlohmann::json& row) const {
   const auto requests = row.value("answered", 0.0);
   if (requests <= 0)
     return;
-  if (!processes_.empty()) {
-    row["cpu_us_per_request"] = (processor_seconds(processes_) - first_seconds_) * 1e6 / requests;
-    if (const auto calls = counted_allocations(processes_.size()); calls && first_allocations_)
-      row["allocations_per_request"] = static_cast<double>(*calls - *first_allocations_) / requests;
+  const auto add = [&](std::size_t process, const char* field, double amount) {
+    row["by_process"][process][field] = amount / requests;
+    row[field] = row.value(field, 0.0) + (amount / requests);
+  };
+  for (std::size_t i = 0; i < processes_.size(); ++i) {
+    const auto& process = processes_[i];
+    add(i, "cpu_us_per_request", (processor_seconds({process.pid}) - process.seconds) * 1e6);
+    if (const auto count = process.instructions.read())
+      add(i, "instructions_per_request", static_cast<double>(*count));
   }
-  if (!first_wakeups_.empty()) {
+  if (const auto calls = counted_allocations(processes_.size());
+      calls && first_allocations_ && !processes_.empty())
+    row["allocations_per_request"] = static_cast<double>(*calls - *first_allocations_) / requests;
+  for (std::size_t i = 0; i < processes_.size(); ++i) {
     // Thread by thread, because one that has ended takes its count with it.
+    const auto& first = processes_[i].wakeups;
     std::uint64_t wakeups = 0;
-    for (const auto& [thread, count] : wakeups_of_threads(processes_))
-      wakeups += count - (first_wakeups_.contains(thread) ? first_wakeups_.at(thread) : 0);
-    row["wakeups_per_request"] = static_cast<double>(wakeups) / requests;
+    for (const auto& [thread, count] : wakeups_of_threads({processes_[i].pid}))
+      wakeups += count - (first.contains(thread) ? first.at(thread) : 0);
+    add(i, "wakeups_per_request", static_cast<double>(wakeups));
   }
   if (const auto index = last_index(); index && first_index_)
     row["entries_per_request"] = static_cast<double>(*index - *first_index_) / requests;

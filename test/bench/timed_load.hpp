@@ -14,6 +14,7 @@
 #include <sys/types.h>
 
 #include "test/bench/closed_loop.hpp"
+#include "test/bench/instruction_count.hpp"
 #include "test/support/processes/process.hpp"
 
 namespace paxtor::tools {
@@ -25,22 +26,28 @@ namespace paxtor::tools {
 class cost_meter {
 public:
   /// `processes`: all of the cluster's, or none if they are not known.
-  cost_meter(client& node, std::vector<pid_t> processes);
+  cost_meter(client& node, const std::vector<pid_t>& processes);
 
-  /// Adds "entries_per_request", "cpu_us_per_request", "allocations_per_request" and
-  /// "wakeups_per_request" to a row of `run_timed_load`, as far as they are known.
+  /// Adds "entries_per_request", "cpu_us_per_request", "allocations_per_request",
+  /// "wakeups_per_request", "instructions_per_request" and "by_process" to a row of
+  /// `run_timed_load`, as far as they are known.
   void add_to(nlohmann::json& row) const;
 
 private:
+  struct process_start {
+    pid_t pid;
+    /// By the thread's id.
+    std::map<std::string, std::uint64_t> wakeups;
+    instruction_count instructions;
+    double seconds = 0;
+  };
+
   [[nodiscard]] std::optional<std::uint64_t> last_index() const;
 
   client& node_;
-  std::vector<pid_t> processes_;
+  std::vector<process_start> processes_;
   std::optional<std::uint64_t> first_index_;
-  double first_seconds_ = 0;
   std::optional<std::uint64_t> first_allocations_;
-  /// By the thread's id.
-  std::map<std::string, std::uint64_t> first_wakeups_;
 };
 
 /// Returns `samples::summary` of the requests, their rate "per_s", and "error" if one has failed. A
