@@ -1,7 +1,6 @@
 #include "libpaxtor/session/durable/drawn_keys.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <cstddef>
 #include <iterator>
 
@@ -30,6 +29,16 @@ constexpr std::size_t number_digits = drawn_keys::number_bits / 4;
 constexpr std::size_t separator_at = 1 + caller_digits + target_digits + number_digits;
 constexpr std::size_t drawn_text_size = separator_at + 1 + number_digits;
 
+/// 16 for a byte that is no such digit.
+constexpr auto value_of_hex_digit = [] {
+  std::array<std::uint8_t, 256> values{};
+  values.fill(16);
+  for (std::uint8_t value = 0; value < 16; ++value)
+    for (const std::string_view digits : {"0123456789abcdef", "0123456789ABCDEF"})
+      values[static_cast<unsigned char>(digits[value])] = value;
+  return values;
+}();
+
 std::uint64_t target_of(const term& singleton) {
   const auto hash = registry::hash_text(singleton.text());
   return ((hash ^ (hash >> 32U)) & 0xffff'ffffU) | 0x8000'0000U;
@@ -55,9 +64,15 @@ std::optional<drawn_text> read_drawn(std::string_view text) {
   if (text.size() != drawn_text_size || text.front() != '~'
       || (text[separator_at] != '<' && text[separator_at] != '>'))
     return std::nullopt;
+  // Each request is read seven times, and std::from_chars takes three times as long.
   const auto read_hex = [text](std::size_t at, std::size_t digits, std::uint64_t& value) {
-    const auto* end = text.data() + at + digits;
-    return std::from_chars(text.data() + at, end, value, 16).ptr == end;
+    std::uint64_t seen = 0;
+    for (const char digit : text.substr(at, digits)) {
+      const auto next = value_of_hex_digit[static_cast<unsigned char>(digit)];
+      seen |= next;
+      value = (value << 4U) | next;
+    }
+    return seen < 16;
   };
   drawn_text fields{.is_hint = text[separator_at] == '<'};
   const bool readable = read_hex(1, caller_digits, fields.caller)
