@@ -313,6 +313,7 @@ void agent_actor::flush(time_point now) {
   flushing_ = true;
   now_ = now;
   node_->flush(now, *this);
+  wakes_.release();
   flushing_ = false;
   arm(now);
 }
@@ -369,7 +370,7 @@ void agent_actor::take(session::save_result& outcome) {
   slot->is_filled = true;
   auto instance = caf::actor_cast<caf::strong_actor_ptr>(address);
   if (instance)
-    caf::anon_send(caf::actor_cast<caf::actor>(instance), catch_up_atom::value);
+    instance->enqueue(net::make_anonymous_element(catch_up_atom::value), &wakes_);
   const net::guest last{std::move(instance)};
 }
 

@@ -32,6 +32,7 @@
 #include "libpaxtor/session/node/node_core.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
 #include "net/caf/runtime/inline_actor.hpp"
+#include "net/caf/runtime/wake_batch.hpp"
 #include "net/links/peer_table.hpp"
 #include "net/telemetry/log.hpp"
 
@@ -205,6 +206,8 @@ private:
   std::optional<session::node_core> node_;
   /// The durable instances that have a save under way.
   std::map<local_actor_id, std::pair<caf::actor_addr, std::shared_ptr<save_slot>>> savers_;
+  /// Of the instances whose saves one flush has completed.
+  net::wake_batch wakes_{home_system()};
   /// The feature level that the host was told last.
   std::uint64_t host_level_ = 0;
   caf::actor hub_;

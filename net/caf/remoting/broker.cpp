@@ -394,7 +394,8 @@ private:
   }
 
   void deliver_item(const caf::node_id& peer, const session::call_item& envelope,
-                    const session::call_item& item, const passed_handles& offered) override {
+                    const session::call_item& item, const passed_handles& offered,
+                    executor* wakes) override {
     note_progress();
     const auto actor_of_peer = [&](caf::actor_id id) {
       for (const auto& [actor, is_sender] : offered)
@@ -408,13 +409,13 @@ private:
     auto source = reader_of(item.content);
     deliver_from(returns ? local_actors().find(envelope.number) : actor_of_peer(envelope.number),
                  envelope.target != 0 ? actor_of_peer(envelope.target) : nullptr, header, peer,
-                 returns ? this_node() : peer, receiver_of(header), source);
+                 returns ? this_node() : peer, receiver_of(header), source, wakes);
   }
 
   void deliver(const basp::header& header, const caf::node_id& hop, const caf::node_id& origin,
                handle receiver, caf::binary_deserializer& source) {
     deliver_from(sender_of(origin, header.source_actor), nullptr, header, hop, origin,
-                 std::move(receiver), source);
+                 std::move(receiver), source, context());
   }
 
   /// As CAF's own reader (basp::remote_message_handler), but for two things: that of 0.17 drops
@@ -422,7 +423,7 @@ private:
   /// so; one that is linked with itself stops the I/O thread for ever.
   void deliver_from(handle sender, [[maybe_unused]] const handle& stage, const basp::header& header,
                     const caf::node_id& hop, const caf::node_id& origin, handle receiver,
-                    caf::binary_deserializer& source) {
+                    caf::binary_deserializer& source, executor* wakes) {
     lost_message one{"read", "?", {}, std::move(sender), std::move(receiver), id_of(header)};
     // A handle of this node may be used by way of another; ours speak to each other at home.
     if (origin == this_node() && is_own_actor(one.from))
@@ -464,7 +465,7 @@ private:
         show_handle_as_sender(one.from, *one.to, one.id);
       const from_afar mark{one.to};
       enqueue_arrived(one.to, make_element(one.from, one.id, std::move(content), std::move(behind)),
-                      {header.payload_len}, context());
+                      {header.payload_len}, wakes);
     }
   }
 

@@ -347,44 +347,55 @@ void call_links::flush() {
 
 void call_links::receive(const caf::node_id& from, std::string_view batch,
                          const wire_broker::passed_handles& offered) {
-  auto* by = link_to(from);
-  while (by != nullptr && !batch.empty()) {
+  try {
+    if (auto* by = link_to(from))
+      read_batch(*by, from, batch, offered);
+  } catch (...) {
+    wakes_.release();
+    throw;
+  }
+  wakes_.release();
+}
+
+void call_links::read_batch(link& by, const caf::node_id& from, std::string_view batch,
+                            const wire_broker::passed_handles& offered) {
+  while (!batch.empty()) {
     const auto item = session::take_call_item(batch);
     if (!item)
       throw std::runtime_error{"a truncated batch of calls"};
     switch (item->what) {
       case item_kind::time_left:
       case item_kind::soft_time_left:
-        by->deadline = {deadline_now() + time_from_peer(item->target),
-                        item->what == item_kind::soft_time_left};
+        by.deadline = {deadline_now() + time_from_peer(item->target),
+                       item->what == item_kind::soft_time_left};
         break;
       case item_kind::trace:
       case item_kind::wait:
-        on_note(*by, *item);
+        on_note(by, *item);
         break;
       case item_kind::envelope:
-        by->envelope = {item->what, item->number, item->target};
+        by.envelope = {item->what, item->number, item->target};
         break;
       case item_kind::message:
       case item_kind::stage_reply:
-        broker_->deliver_item(from, std::exchange(by->envelope, {}), *item, offered);
+        broker_->deliver_item(from, std::exchange(by.envelope, {}), *item, offered, &wakes_);
         break;
       case item_kind::call:
-        on_call(*by, from, *item);
+        on_call(by, from, *item);
         break;
       case item_kind::hint:
         on_hint(*item);
         break;
       case item_kind::first_call:
-        on_first_call(*by, from, *item);
+        on_first_call(by, from, *item);
         break;
       case item_kind::question:
-        on_question(*by, from, *item);
+        on_question(by, from, *item);
         break;
       case item_kind::reply:
       case item_kind::taken:
       case item_kind::returned:
-        on_answer(*by, from, *item);
+        on_answer(by, from, *item);
         break;
     }
   }
@@ -418,14 +429,13 @@ void call_links::on_call(link& from, const caf::node_id& node, const session::ca
   if (!front)
     return answer(from.caller, id, caf::make_error(caf::sec::request_receiver_down));
   if (auto content = read(node, item.content, {.from = from.caller, .id = id}))
-    enqueue_arrived(front, make_element(from.caller, id, std::move(*content)), known,
-                    broker_->context());
+    enqueue_arrived(front, make_element(from.caller, id, std::move(*content)), known, &wakes_);
 }
 
 void call_links::on_hint(const session::call_item& item) {
   if (const auto front = find_front(item.target))
     front->enqueue(make_anonymous_element(forget_key_atom::value, std::string{item.content}),
-                   broker_->context());
+                   &wakes_);
 }
 
 void call_links::on_first_call(link& from, const caf::node_id& node,
@@ -467,7 +477,7 @@ void call_links::on_answer(link& from, const caf::node_id& node, const session::
   const auto id = call.id.response_id();
   if (auto content = read(node, item.content, {.to = call.sender, .id = id})) {
     const from_afar mark{call.sender};
-    call.sender->enqueue(make_element(nullptr, id, std::move(*content)), broker_->context());
+    call.sender->enqueue(make_element(nullptr, id, std::move(*content)), &wakes_);
   }
 }
 

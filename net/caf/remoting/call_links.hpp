@@ -19,6 +19,7 @@
 #include "net/caf/bytes/user_content.hpp"
 #include "net/caf/remoting/calls.hpp"
 #include "net/caf/remoting/wire_broker.hpp"
+#include "net/caf/runtime/wake_batch.hpp"
 #include "net/caf/runtime/weak_timer.hpp"
 #include "net/telemetry/log.hpp"
 
@@ -42,10 +43,11 @@ public:
     virtual void send_message(call_order::message& order, const backlog* queue) = 0;
     /// For a `message` or `stage_reply` from `peer`. `offered`: the handles of its batch.
     virtual void deliver_item(const caf::node_id& peer, const session::call_item& envelope,
-                              const session::call_item& item, const passed_handles& offered) = 0;
+                              const session::call_item& item, const passed_handles& offered,
+                              executor* wakes) = 0;
   };
 
-  explicit call_links(broker_side& broker) : broker_(&broker) {}
+  explicit call_links(broker_side& broker) : broker_(&broker), wakes_(broker.system()) {}
 
   void carry_out(call_order::any& order);
   /// Sends what has been gathered. Call it when the mailbox has no more orders.
@@ -121,6 +123,8 @@ private:
   [[nodiscard]] std::optional<written_content> write(const caf::message& content,
                                                      lost_message about);
 
+  void read_batch(link& by, const caf::node_id& from, std::string_view batch,
+                  const wire_broker::passed_handles& offered);
   static void on_note(link& from, const session::call_item& item);
   [[nodiscard]] static arrival take_arrival(link& from, const session::call_item& call);
   void on_call(link& from, const caf::node_id& node, const session::call_item& item);
@@ -136,6 +140,8 @@ private:
   void answer(const caf::strong_actor_ptr& sender, caf::message_id id, caf::error why) const;
 
   broker_side* broker_;
+  /// Of the batch that is being read.
+  wake_batch wakes_;
   std::unordered_map<caf::node_id, link> links_;
   /// Those that have batches.
   std::vector<link*> to_flush_;
