@@ -48,22 +48,9 @@ void waiting_calls::return_all() {
 }
 
 void waiting_calls::after_turn() {
-  if (!may_run() || oldest_have_seen_ == turns_->changes())
-    return;
-  oldest_have_seen_ = turns_->changes();
-  std::vector<std::uint64_t> held_up;
-  for (auto next = calls_.begin(); held_up.size() < kinds_.size() && next != calls_.end();) {
-    if (turns_->refusal_of(turn_cause::request))
-      return;
-    if (std::ranges::find(held_up, next->wait.kind) != held_up.end()) {
-      ++next;
-    } else if (run(*next)) {
-      next = erase(next);
-    } else {
-      held_up.push_back(next->wait.kind);
-      ++next;
-    }
-  }
+  // The change of one call may let the oldest of another kind through, which has run before it.
+  while (may_run() && oldest_have_seen_ != turns_->changes())
+    run_oldest();
 }
 
 void waiting_calls::settle(const std::function<time_point()>& read_clock) {
@@ -101,12 +88,37 @@ bool waiting_calls::run(entry& waiting) {
   return false;
 }
 
+void waiting_calls::run_oldest() {
+  const auto changes = turns_->changes();
+  std::vector<std::uint64_t> held_up;
+  for (auto next = calls_.begin(); held_up.size() < kinds_.size() && next != calls_.end();) {
+    if (turns_->refusal_of(turn_cause::request))
+      return;
+    if (std::ranges::find(held_up, next->wait.kind) != held_up.end()) {
+      ++next;
+    } else if (run(*next)) {
+      next = erase(next);
+    } else {
+      held_up.push_back(next->wait.kind);
+      ++next;
+    }
+  }
+  oldest_have_seen_ = changes;
+}
+
 void waiting_calls::run_all() {
   const auto changes = turns_->changes();
   for (auto next = calls_.begin(); next != calls_.end();) {
     if (turns_->refusal_of(turn_cause::request))
       return;
-    next = run(*next) ? erase(next) : std::next(next);
+    const auto earlier_changes = turns_->changes();
+    next = next->seen < changes && run(*next) ? erase(next) : std::next(next);
+    if (turns_->changes() != earlier_changes) {
+      // The calls behind this one must not overtake the oldest ones. That may erase any call, so
+      // the pass begins again, and skips those that it has run.
+      after_turn();
+      next = calls_.begin();
+    }
   }
   // If one of them has changed something, those before it get another pass.
   all_have_seen_ = changes;

@@ -98,6 +98,7 @@ private:
   [[nodiscard]] bool may_run();
   /// True: it has its answer, or nobody waits for one.
   [[nodiscard]] bool run(entry& waiting);
+  void run_oldest();
   void run_all();
   void end_late_calls(time_point now);
   void end(waiter& call, wait_end why);
