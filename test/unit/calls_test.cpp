@@ -10,6 +10,7 @@
 
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/session/singleton/call_batch.hpp"
+#include "libpaxtor/session/singleton/call_terms.hpp"
 #include "libpaxtor/session/singleton/waiting_messages.hpp"
 
 namespace paxtor::session::calls_test {
@@ -98,6 +99,20 @@ TEST_CASE("R15: a hint leaves with the next call to its instance, or when it is 
   CHECK(items_in(alone) == std::vector<call_item>{{kind::hint, 0, 8, "b"}});
   batcher.release_hints();
   CHECK_FALSE(batcher.has_batches());
+}
+
+TEST_CASE("C21: the hint that ends a wait leaves at once, and takes no other hint along") {
+  const auto end_wait = std::string{end_wait_prefix} + "12";
+  call_batcher batcher;
+  batcher.add({kind::call, 1, 7, "x"});
+  batcher.add({kind::hint, 0, 7, "a"});
+  batcher.add({kind::hint, 0, 7, end_wait});
+  const auto at_once = batcher.take_batches();
+  CHECK(items_in(at_once)
+        == std::vector<call_item>{{kind::call, 1, 7, "x"}, {kind::hint, 0, 7, end_wait}});
+  batcher.release_hints();
+  const auto later = batcher.take_batches();
+  CHECK(items_in(later) == std::vector<call_item>{{kind::hint, 0, 7, "a"}});
 }
 
 TEST_CASE("R15: no message overtakes a first call that its host may return") {

@@ -6,7 +6,6 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -246,6 +245,114 @@ TEST_CASE_FIXTURE(turn_world, "C16: with too many saves waiting, only one-way me
   CHECK(turns->next_wake_ms() == 0);
   (void)request("a", {turn_cause::one_way_message});
   CHECK(value == "a");
+}
+
+// -- not yet --------------------------------------------------------------------------------------
+
+TEST_CASE_FIXTURE(turn_world, "C21: a turn that says not yet leaves nothing, and needs no save") {
+  (void)request("saved");
+  save_all();
+  const auto version = stored.version;
+  const auto changes = turns->changes();
+  const auto incoming = keyed("k");
+  const auto outcome = call(incoming, [this] {
+    append("undone");
+    put_row("undone");
+    turns->rows().set_alarm(now + hour);
+    after_save([this] { return append("action"), turn_result{}; });
+    CHECK_FALSE(turns->is_not_yet());
+    CHECK_FALSE(turns->on_not_yet());
+    CHECK(turns->is_not_yet());
+    return turn_result{};
+  });
+  CHECK((is<call_result::not_yet>(outcome) && !outcome.held && !turns->is_not_yet()));
+  save_all();
+  CHECK((value == "saved" && stored.version == version && turns->changes() == changes));
+  CHECK((actions.empty() && requests_dropped == 1 && turns->rows().alarm_ms() == 0));
+  CHECK(undone == 0); // It is no failure, so nobody is warned.
+  CHECK(is<call_result::handled>(request("!", incoming)));
+}
+
+TEST_CASE_FIXTURE(turn_world,
+                  "C21: not yet keeps the unsaved changes, and does not wait for them") {
+  (void)request("unsaved");
+  const auto outcome = call({turn_cause::json_call}, [this] {
+    append("undone");
+    CHECK_FALSE(turns->on_not_yet());
+    return turn_result{};
+  });
+  CHECK((is<call_result::not_yet>(outcome) && !outcome.held));
+  save_all();
+  CHECK(saved_value() == "unsaved");
+}
+
+TEST_CASE_FIXTURE(turn_world, "C21: a handler that throws after not yet has failed") {
+  CHECK(is<turn_failure>(call({}, [this] { return (void)turns->on_not_yet(), thrown; })));
+  CHECK(undone == 1);
+}
+
+TEST_CASE("C21: only a request or a JSON call to a transactional type can wait") {
+  for (const auto cause : all_causes) {
+    for (const bool is_transactional : {false, true}) {
+      CAPTURE(cause);
+      CAPTURE(is_transactional);
+      turn_world w;
+      w.settings.transactional = is_transactional;
+      w.start();
+      CHECK(w.turns->on_not_yet());
+      w.prepare(cause);
+      std::optional<bool> may_wait;
+      w.code = [&] { return may_wait = !w.turns->on_not_yet(), turn_result{}; };
+      w.take_turn(cause);
+      CHECK(
+        may_wait
+        == (is_transactional && (cause == turn_cause::request || cause == turn_cause::json_call)));
+    }
+  }
+}
+
+TEST_CASE_FIXTURE(turn_world, "C21: an alarm is a change, and a turn that is undone is none") {
+  prepare(turn_cause::alarm);
+  const auto changes = turns->changes();
+  (void)call({}, [this] { return append("undone"), thrown; });
+  (void)call({}, code);
+  CHECK(turns->changes() == changes);
+  take_turn(turn_cause::alarm);
+  CHECK(turns->changes() > changes);
+}
+
+TEST_CASE_FIXTURE(turn_world, "C21: an added key has a receipt only after a change, and briefly") {
+  const session::incoming_call added{turn_cause::json_call,
+                                     {{.text = "wait-1", .needed_for_ms = 5000}}};
+  const auto version = stored.version;
+  const auto read = call(added, code);
+  save_all();
+  CHECK((is<call_result::handled>(read) && !read.held && stored.version == version));
+
+  CHECK(is<call_result::handled>(request("a", added)));
+  save_all();
+  start();
+  now += 4999;
+  CHECK(is<call_result::repeated>(request("b", added)));
+  ++now;
+  CHECK(is<call_result::handled>(request("c", added)));
+  CHECK(value == "ac");
+}
+
+TEST_CASE_FIXTURE(turn_world, "C21: only a drawn key that has waited here outlasts its expiry") {
+  const auto drawn = session::drawn_keys{1}.open(&name);
+  const auto expired = [this](const std::string& key, bool has_waited) {
+    return session::incoming_call{turn_cause::request,
+                                  {{.text = key, .expires_ms = now, .has_waited = has_waited}}};
+  };
+  CHECK(is_refused(request("a", expired(drawn, false)), call_refusal::expired_key));
+  // Another caller with this key may have run meanwhile, and its receipt be gone.
+  CHECK(is_refused(request("b", expired("shared", true)), call_refusal::expired_key));
+  CHECK(is<call_result::handled>(request("c", expired(drawn, true))));
+  save_all();
+  // The receipt has expired at once, but so has each later try.
+  (void)request("d", expired(drawn, false));
+  CHECK(value == "c");
 }
 
 // -- durable messages and jobs --------------------------------------------------------------------

@@ -37,6 +37,7 @@ struct turn_world : turn_driver {
   message_answer answer{blob{"answer"}};
   bool open_request = false;
   bool is_readable = true;
+  bool is_leased = true;
 
   // -- what it sees -------------------------------------------------------------------------------
   registry::cell stored{paxtor::index{1}};
@@ -56,7 +57,7 @@ struct turn_world : turn_driver {
   errc refused = errc::none;
 
   clock_reading read_clocks() override { return {now, 0, 2}; }
-  bool has_lease() override { return true; }
+  bool has_lease() override { return is_leased; }
   bool awaits_responses() override { return open_request; }
   result<blob> encode_value() override {
     ++encodings;
@@ -122,11 +123,13 @@ struct turn_world : turn_driver {
   }
 
   void append(const std::string& text) {
+    turns->on_change();
     turns->on_edit();
     value += text;
   }
   void after_save(user_code action) { actions.emplace(turns->after_save(), std::move(action)); }
   void put_row(const std::string& content) {
+    turns->on_change();
     turns->use_rows();
     REQUIRE(turns->rows().put(*name_of_row("m", content.substr(0, 9)), blob{content}).why.empty());
   }
