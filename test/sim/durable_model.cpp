@@ -49,6 +49,7 @@ void durable_model::run(local_actor_id id, const std::function<void(instance_mod
   if (found == instances_.end())
     return;
   step(*found->second);
+  found->second->after_message();
   if (const auto ending = found->second->must_end())
     host_.end(id, ending->failed, ending->why);
 }
@@ -58,8 +59,22 @@ void durable_model::begin(local_actor_id id, const registry::start_singleton& or
   run(id, [&order](instance_model& self) { self.start(order); });
 }
 
-void durable_model::handle(local_actor_id id, const state_call& call, const reply& answer) {
-  run(id, [&](instance_model& self) { self.handle(call, answer); });
+void durable_model::handle(local_actor_id id, const state_call& call, const reply& answer,
+                           const link_probe& has_left) {
+  run(id, [&](instance_model& self) { self.handle(call, answer, has_left); });
+}
+
+void durable_model::end_wait(local_actor_id id, std::uint64_t ticket) {
+  run(id, [ticket](instance_model& self) { self.end_wait(ticket); });
+}
+
+void durable_model::return_waiters(local_actor_id id) {
+  if (has(id))
+    instances_.at(id)->return_waiters();
+}
+
+bool durable_model::has_waiters(local_actor_id id) const {
+  return has(id) && instances_.at(id)->has_waiters();
 }
 
 void durable_model::quit(local_actor_id id, const char* why) {

@@ -36,6 +36,8 @@ public:
 
   /// Answers a request, with errc::none or with the error that production gives.
   using reply = std::function<void(errc code)>;
+  /// True if the link that a request has come by is known to have ended.
+  using link_probe = std::function<bool()>;
 
   durable_model(sim_context& all, process& home, node_side& node, host_side& host,
                 generator random);
@@ -47,7 +49,12 @@ public:
   [[nodiscard]] std::uint64_t alarm_ms(local_actor_id id) const;
   [[nodiscard]] bool is_busy(local_actor_id id) const;
   void on_passivated(local_actor_id id);
-  void handle(local_actor_id id, const state_call& call, const reply& answer);
+  void handle(local_actor_id id, const state_call& call, const reply& answer,
+              const link_probe& has_left);
+  /// C21. These three also take an instance that has ended, or is not durable.
+  void end_wait(local_actor_id id, std::uint64_t ticket);
+  void return_waiters(local_actor_id id);
+  [[nodiscard]] bool has_waiters(local_actor_id id) const;
   /// The instance ends when it has saved everything.
   void quit(local_actor_id id, const char* why);
   /// Does nothing if the instance is not durable.

@@ -25,7 +25,7 @@ session::durable_settings durable_settings_of(const knobs& how, const process& h
   const session::back_off_limits pauses{whole_ms(how.hold), whole_ms(how.hold * 4)};
   session::durable_settings settings{.schema = home.schema(),
                                      .remember_ms = whole_ms(how.remember),
-                                     .transactional = random.chance(60),
+                                     .transactional = random.chance(how.waits ? 90 : 60),
                                      .alarm_pauses = pauses,
                                      .refusal_pauses = pauses,
                                      .checks_size_for_ms = pauses.longest_ms};
@@ -132,6 +132,7 @@ void instance_model::on_passivated() {
 }
 
 void instance_model::on_ended() {
+  return_waiters();
   for (const auto& [number, held] : std::exchange(held_, {}))
     held.answer(errc::outcome_unknown);
 }
@@ -148,6 +149,7 @@ void instance_model::settle_after(duration delay) {
 void instance_model::settle() {
   turns_.settle();
   notice_skipped_save();
+  settle_waiters();
   if (must_end_)
     return;
   if (!turns_.may_exit(owner_.node_.now()))
@@ -164,6 +166,8 @@ void instance_model::arm() {
       std::min(due_ms - std::min(due_ms, owner_.home_.wall_ms()), whole_ms(all_.how.ttl))};
   if (owner_.node_.now() < patient_until_)
     left = std::min(left.value_or(duration::max()), all_.how.hold / 4 + 1ms);
+  if (const auto wake = waiters_.next_wake())
+    left = std::clamp<duration>(*wake - owner_.node_.now(), 0us, left.value_or(duration::max()));
   if (turns_.wants_settle())
     left = 0us;
   const auto now = all_.events.now();
@@ -211,6 +215,14 @@ void instance_model::begin_handler() {
 session::turn_result instance_model::end_handler() {
   if (all_.calm || must_end_ || !random_.chance(8))
     return std::nullopt;
+  spoil();
+  if (random_.chance(50))
+    return session::turn_failure{.why = "it throws"};
+  return session::turn_failure{session::turn_failure::kind::limit, "it is full", errc::invalid};
+}
+
+void instance_model::spoil() {
+  turns_.on_change();
   if (random_.chance(70)) {
     turns_.on_edit();
     memory_.is_spoiled = true;
@@ -221,9 +233,6 @@ session::turn_result instance_model::end_handler() {
                   wrong_if(code == errc::none, turn_is_undone,
                            "runs the action of a handler that has failed");
                 }});
-  if (random_.chance(50))
-    return session::turn_failure{.why = "it throws"};
-  return session::turn_failure{session::turn_failure::kind::limit, "it is full", errc::invalid};
 }
 
 void instance_model::on_turn_undone(session::turn_cause /*cause*/,
@@ -245,7 +254,13 @@ std::uint64_t instance_model::draw_alarm() {
   return owner_.home_.wall_ms() - 2 + whole_ms(draw_around(random_, all_.how.hold));
 }
 
+std::uint64_t instance_model::remember_ms(const state_call& call) const {
+  // Production keeps an added key for a minute after the deadline, which is longer than a run.
+  return whole_ms(call.wait.has_added_key ? call.wait.time_left + all_.how.ttl : all_.how.remember);
+}
+
 void instance_model::change(const state_call& call) {
+  turns_.on_change();
   turns_.on_edit();
   auto& rows = turns_.rows();
   if (call.action == state_call::kind::set_alarm)
@@ -254,9 +269,9 @@ void instance_model::change(const state_call& call) {
     rows.set_alarm(0);
   const auto before = memory_.state;
   const bool erases = call.action == state_call::kind::erase;
-  const auto keep_until_ms = call.own_key ? call.expires_ms
-                                          : std::max(owner_.home_.wall_ms(), owner_.cluster_ms())
-                                              + whole_ms(all_.how.remember);
+  const auto keep_until_ms =
+    call.own_key ? call.expires_ms
+                 : std::max(owner_.home_.wall_ms(), owner_.cluster_ms()) + remember_ms(call);
   memory_ = {
     all_.states.ran(where_.key, {before, rows.alarm_ms(), erases, call.key, keep_until_ms}), erases,
     call.padding};
@@ -270,6 +285,9 @@ void instance_model::change(const state_call& call) {
 auto instance_model::run_call(const state_call& call)
   -> std::variant<session::call_reply, session::turn_failure> {
   begin_handler();
+  if (!is_met(call.condition))
+    return say_not_yet(call);
+  check_order(call);
   if (call.action != state_call::kind::read)
     change(call);
   else if (random_.chance(20))
@@ -302,17 +320,36 @@ void instance_model::request_something() {
   });
 }
 
-void instance_model::handle(const state_call& call, durable_model::reply answer) {
-  using session::call_result;
+void instance_model::handle(const state_call& call, const durable_model::reply& answer,
+                            const durable_model::link_probe& has_left) {
   if (!call.forget.empty())
     turns_.forget(call.forget);
-  session::incoming_call incoming{call.one_way ? session::turn_cause::one_way_message
-                                               : session::turn_cause::request};
-  if (!call.key.empty())
-    incoming.key = {call.key, call.expires_ms};
-  const auto [outcome, number] = turns_.on_call(incoming, [&] { return run_call(call); });
+  if (call.wait.ticket != 0)
+    add_waiter(call, answer, has_left);
+  else if (!take_call(call, false, answer))
+    answer(not_yet_code);
+  // Other messages may come before it saves.
+  settle_after(draw(random_, 0us, 300us));
+}
 
-  held_reply held{std::move(answer), std::nullopt, call.asked};
+bool instance_model::take_call(const state_call& call, bool has_waited,
+                               const durable_model::reply& answer) {
+  using session::call_result;
+  session::incoming_call incoming{call.one_way   ? session::turn_cause::one_way_message
+                                  : call.is_json ? session::turn_cause::json_call
+                                                 : session::turn_cause::request};
+  if (!call.key.empty())
+    incoming.key = {.text = call.key,
+                    .expires_ms = call.expires_ms,
+                    .needed_for_ms = call.wait.has_added_key ? remember_ms(call) : 0,
+                    .has_waited = has_waited};
+  const auto [outcome, number] = turns_.on_call(incoming, [&] { return run_call(call); });
+  if (std::holds_alternative<call_result::not_yet>(outcome)) {
+    last_sent_ = last_sent_before_;
+    return false;
+  }
+
+  held_reply held{answer, std::nullopt, call.asked};
   std::visit(paxos::overloaded{
                [&](call_result::handled) {
                  held.state = memory_.state;
@@ -329,12 +366,18 @@ void instance_model::handle(const state_call& call, durable_model::reply answer)
                  held.code = failure.code;
                },
                [&](call_result::instance_ends) { held.code = errc::outcome_unknown; },
-               [&](call_result::not_yet) { held.code = errc::busy; },
+               [](call_result::not_yet) {},
              },
              outcome);
-  if (call.one_way) {
+  if (call.one_way)
     held.answer(errc::outcome_unknown);
-  } else if (number) {
+  else
+    hold_or_release(std::move(held), number);
+  return true;
+}
+
+void instance_model::hold_or_release(held_reply held, std::optional<session::reply_id> number) {
+  if (number) {
     held_.emplace(*number, std::move(held));
   } else {
     // The answer is out of date only if the next instance has saved before the request was sent.
@@ -344,8 +387,6 @@ void instance_model::handle(const state_call& call, durable_model::reply answer)
              "linearizable state", "answers, although its host has lost it");
     release(held);
   }
-  // Other messages may come before it saves.
-  settle_after(draw(random_, 0us, 300us));
 }
 
 session::turn_result instance_model::run_alarm(const session::named_alarm& alarm) {

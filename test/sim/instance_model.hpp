@@ -16,6 +16,7 @@
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/session/durable/save_queue.hpp"
 #include "libpaxtor/session/durable/turn_runner.hpp"
+#include "libpaxtor/session/durable/waiting_calls.hpp"
 #include "test/sim/durable_model.hpp"
 #include "test/sim/sim_context.hpp"
 #include "test/sim/state_call.hpp"
@@ -36,9 +37,17 @@ public:
 
   /// Call these through durable_model::run, which ends the instance if they ask for that.
   void start(const registry::start_singleton& order);
-  void handle(const state_call& call, durable_model::reply answer);
+  void handle(const state_call& call, const durable_model::reply& answer,
+              const durable_model::link_probe& has_left);
+  /// The caller with this ticket has hung up.
+  void end_wait(std::uint64_t ticket);
   void on_save_result(const session::save_result& outcome);
   void quit(const char* why);
+  /// Follows each of those.
+  void after_message();
+  /// Its host hands it over.
+  void return_waiters();
+  [[nodiscard]] bool has_waiters() const { return !open_waits_.empty(); }
   /// Its host has found it idle.
   void on_passivated();
   [[nodiscard]] bool is_busy() const { return turns_.is_busy(); }
@@ -72,6 +81,21 @@ private:
     std::string repeated_key{};
   };
 
+  /// A try that asks to wait, as the checks know it.
+  struct open_wait {
+    state_call call;
+    durable_model::reply answer;
+    durable_model::link_probe has_left;
+    session::waiting_calls::terms terms;
+    /// Its handler has said "not yet" at this instance.
+    bool has_waited = false;
+    /// Its caller has hung up, or was told that the wait has timed out.
+    bool is_over = false;
+    /// `waiters_` has destroyed it without an answer.
+    bool is_dropped = false;
+  };
+  class waiting_call;
+
   // -- session::turn_driver -----------------------------------------------------------------------
   [[nodiscard]] session::clock_reading read_clocks() override;
   [[nodiscard]] bool has_lease() override;
@@ -101,13 +125,38 @@ private:
   /// fail now and then, after it has spoiled all that it can.
   void begin_handler();
   [[nodiscard]] session::turn_result end_handler();
+  void spoil();
+  /// False: its handler has said "not yet", and `answer` is not used.
+  [[nodiscard]] bool take_call(const state_call& call, bool has_waited,
+                               const durable_model::reply& answer);
   [[nodiscard]] std::variant<session::call_reply, session::turn_failure>
   run_call(const state_call& call);
+  /// `number` is as call_result::held.
+  void hold_or_release(held_reply held, std::optional<session::reply_id> number);
+  /// How long the receipt of this call is kept, unless its key is drawn.
+  [[nodiscard]] std::uint64_t remember_ms(const state_call& call) const;
   void request_something();
   [[nodiscard]] std::uint64_t draw_alarm();
   void change(const state_call& call);
   void release(const held_reply& held);
   void notice_skipped_save();
+
+  // -- instance_model_waiters.cpp -----------------------------------------------------------------
+  [[nodiscard]] bool is_met(const std::optional<wait_condition>& condition) const;
+  [[nodiscard]] std::variant<session::call_reply, session::turn_failure>
+  say_not_yet(const state_call& call);
+  void add_waiter(const state_call& call, const durable_model::reply& answer,
+                  const durable_model::link_probe& has_left);
+  /// As session::waiter, for the open wait with this number.
+  [[nodiscard]] bool run_waiter(std::uint64_t number);
+  void end_waiter(std::uint64_t number, session::wait_end why,
+                  std::optional<session::reply_id> held);
+  void mark_as_over(std::uint64_t ticket);
+  void settle_waiters();
+  /// Call it after each use of `waiters_`.
+  void answer_dropped_calls();
+  /// The handler lets this call through.
+  void check_order(const state_call& call);
 
   // -- instance_model_rows.cpp --------------------------------------------------------------------
   [[nodiscard]] std::variant<session::message_answer, session::turn_failure>
@@ -181,6 +230,14 @@ private:
   };
   /// By the sender.
   std::map<std::string, open_challenge> challenged_;
+  /// By their order of arrival. It must outlive `waiters_`.
+  std::map<std::uint64_t, open_wait> open_waits_;
+  std::uint64_t last_wait_ = 0;
+  session::waiting_calls waiters_{turns_};
+  /// Handlers take no simulated time. So `waiters_` is told that its runs have taken this long.
+  duration spent_on_waiters_{};
+  /// The pause after the last pass over all waiting calls ends by then.
+  time_point next_pass_by_{};
   const char* quits_because_ = "";
   time_point patient_until_{};
   moment wake_at_ = moment::max();

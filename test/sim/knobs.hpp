@@ -142,6 +142,8 @@ struct knobs {
   bool state = false;
   /// Receivers wait for their challenges (C15), and operators hold keys and erase in steps (C20).
   bool mends = false;
+  /// C21: some handlers say "not yet". It follows from the seed's number: see knobs_of.
+  bool waits = false;
   /// How long an idempotency key is remembered.
   duration remember{};
   unsigned keep_percent = 0;       ///< of lock holders load and save
@@ -306,6 +308,7 @@ void knobs::each(Self& self, F&& f) {
   f("alone", self.alone);
   f("state", self.state);
   f("mends", self.mends);
+  f("waits", self.waits);
   f("remember_us", self.remember);
   f("keep_percent", self.keep_percent);
   f("large_percent", self.large_percent);

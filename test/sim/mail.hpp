@@ -44,12 +44,13 @@ struct letter {
     instance_ended, ///< to those that got its handle
     wants_passage,  ///< a request of a singleton waits for it
     passage,        ///< `message` is a session::passage_for
+    end_wait,       ///< the caller with the ticket `message` has hung up
   } what = kind::fetch;
   term name;
   token grant;
   /// Its number; of `fetch`, `given` and `not_given` the question's.
   std::uint64_t message = 0;
-  /// Of `given`, `message` and `instance_ended`.
+  /// Of `given`, `message`, `end_wait` and `instance_ended`.
   local_actor_id instance{};
   /// The link that it came by, or that has ended. The mail sets it.
   std::uint64_t link = 0;
@@ -91,6 +92,9 @@ public:
   /// The oldest that has arrived at `to` from `from`.
   [[nodiscard]] std::optional<letter> take(process_number to, process_number from);
 
+  /// As a reset of its connection does. What is under way is lost.
+  void end_link(process_number one, process_number other);
+
   /// Every link of this process ends with it.
   void process_ended(process_number which);
 
@@ -103,7 +107,6 @@ private:
   };
 
   void arrive(process_number from, process_number to, std::uint64_t link);
-  void end_link(process_number one, process_number other);
   void end_direction(process_number from, process_number to);
   void lose(std::deque<letter>& what);
 

@@ -62,6 +62,19 @@ public:
       later([](auto& names, time_point now, const auto& self) { names.wanted(now, self); });
   }
 
+  /// A hint is lost unless the handle is connected.
+  void send_end_of_wait(std::uint64_t ticket) {
+    if (to_)
+      owner_.all_.post.send(owner_.home_.number(), to_->host,
+                            {letter::kind::end_wait, name_, to_->grant, ticket, to_->instance},
+                            to_->link);
+  }
+
+  void reset_link() {
+    if (to_ && to_->host != owner_.home_.number() && !owner_.all_.calm)
+      owner_.all_.post.end_link(owner_.home_.number(), to_->host);
+  }
+
   void connect(target to) {
     exit_waits_ = false;
     note("reaches token " + to_string(to.grant) + " at p" + std::to_string(to.host));
@@ -210,7 +223,7 @@ private:
   void pass_on(std::uint64_t message, const target& to) {
     (void)owner_.open_.add(message, {message, to.host});
     letter request{letter::kind::message, name_, to.grant, message, to.instance};
-    request.call = owner_.calls_.at(message).call;
+    request.call = owner_.try_of(message);
     request.chain = owner_.calls_.at(message).chain;
     owner_.all_.post.send(owner_.home_.number(), to.host, std::move(request), to.link);
   }
@@ -286,8 +299,10 @@ void name_user::send_later(const std::shared_ptr<proxy>& one, unsigned messages,
     if (messages == 0)
       return one->release();
     auto call = all_.how.state ? draw_call(one->name(), own) : state_call{};
+    if (all_.how.state && all_.how.waits && !call.one_way && own.chance(50))
+      add_condition(call, own);
     std::optional<session::once_caller> once;
-    if (!call.key.empty()) {
+    if (!call.key.empty() || call.condition) {
       once.emplace(node_.now() + call.timeout);
       one->hold();
     }
@@ -319,6 +334,32 @@ state_call name_user::draw_call(const term& name, generator& own) {
   // For a while, all nodes use the same few other keys.
   const auto period = micros(all_.events.now()) / static_cast<std::uint64_t>(all_.how.ttl.count());
   call.key = call.own_key ? keys_.open(&name) : "common-" + std::to_string(period + own.below(3));
+  call.shares_key = !call.own_key;
+  return call;
+}
+
+void name_user::add_condition(state_call& call, generator& own) const {
+  const auto handler = own.below(wait_condition::queue_handlers + 1);
+  const auto divisor = own.between(2, 6);
+  call.condition = handler < wait_condition::queue_handlers
+                     ? wait_condition{handler, 3, handler + 1}
+                     : wait_condition{handler, divisor, own.below(divisor)};
+  call.timeout = draw(own, 0us, own.chance(15) ? duration{20ms} : all_.how.ttl * 3);
+  // A read without a key is one of `request_retrying`.
+  call.is_json = !call.own_key && (call.action != state_call::kind::read || own.chance(50));
+  if (call.shares_key && own.chance(70)) {
+    call.key = "client-" + std::to_string(own.next());
+    call.shares_key = false;
+  }
+}
+
+state_call name_user::try_of(std::uint64_t message) const {
+  const auto& open = calls_.at(message);
+  auto call = open.call;
+  if (const auto since = open.once ? open.once->waits_since() : std::nullopt) {
+    call.wait.waited = node_.now() - *since;
+    call.wait.time_left = std::max(open.once->deadline() - node_.now(), duration::zero());
+  }
   return call;
 }
 
@@ -330,21 +371,68 @@ void name_user::call_ended(std::uint64_t message, errc code) {
   const auto handle = ended.handle.lock();
   if (!ended.once || !handle)
     return;
-  const bool waits = !random_.chance(5);
-  const auto step = code == errc::overloaded ? ended.once->on_no_room(node_.now(), waits)
-                                             : ended.once->on_reply(node_.now(), code, waits);
-  const auto* retry = std::get_if<once_caller::retry>(&step);
-  // The reply to a shared key says nothing about the requests of its other callers.
-  if (retry == nullptr && ended.call.own_key) {
-    to_forget_[handle->name()] = keys_.close(ended.call.key, ended.once->copy_may_exist());
-    if (std::holds_alternative<once_caller::pass_reply>(step) && code != errc::none
-        && code != errc::outcome_unknown)
-      all_.judge.hear(all_.states.told_not_run(
-        {home_.cluster(), {state_kind::singleton, handle->name()}}, ended.call.key));
-  }
-  if (retry == nullptr)
+  auto& call = ended.call;
+  // Nothing would keep a second try from running too.
+  if (call.is_json && call.key.empty() && code != not_yet_code)
     return handle->release();
-  home_.later(retry->pause, [handle, ended = std::move(ended)] { handle->send(ended); });
+  const auto step = step_after(*ended.once, code);
+  if (const auto* retry = std::get_if<once_caller::retry>(&step)) {
+    if (ended.once->waits_since() && call.wait.ticket == 0)
+      begin_wait(call, handle);
+    all_.counts.waits_resent += call.wait.ticket != 0 && code == errc::outcome_unknown ? 1 : 0;
+    return home_.later(retry->pause, [handle, ended = std::move(ended)] { handle->send(ended); });
+  }
+  if (call.own_key)
+    to_forget_[handle->name()] = keys_.close(call.key, ended.once->copy_may_exist());
+  const bool denies_run = std::holds_alternative<once_caller::report_timeout>(step)
+                          || (std::holds_alternative<once_caller::pass_reply>(step)
+                              && code != errc::none && code != errc::outcome_unknown);
+  // The reply to a shared key says nothing about the requests of its other callers.
+  if (denies_run && !call.key.empty() && !call.shares_key)
+    all_.judge.hear(all_.states.told_not_run(
+      {home_.cluster(), {state_kind::singleton, handle->name()}}, call.key));
+  handle->release();
+}
+
+session::once_caller::step name_user::step_after(session::once_caller& once, errc code) {
+  const bool caller_waits = !random_.chance(5);
+  const auto now = node_.now();
+  if (code == not_yet_code)
+    return once.on_not_yet(now, caller_waits);
+  if (code == wait_ended_code)
+    return once.on_wait_ended(now, errc::timed_out, caller_waits);
+  // A try that waits mostly gets this error for being late.
+  if (code == errc::overloaded && !once.waits_since())
+    return once.on_no_room(now, caller_waits);
+  return once.on_reply(now, code, caller_waits);
+}
+
+void name_user::begin_wait(state_call& call, const std::shared_ptr<proxy>& handle) {
+  ++all_.counts.waits;
+  const auto ticket = call.wait.ticket = random_.next() | 1U;
+  if (call.is_json && call.key.empty()) {
+    call.wait.has_added_key = true;
+    call.key = "wait-" + std::to_string(ticket);
+  }
+  all_.note(ticket, home_.name() + " begins wait " + std::to_string(ticket) + " " + call.key);
+  if (random_.chance(30))
+    home_.later(draw(random_, 0us, std::min(call.timeout, all_.how.hold)),
+                [this, ticket] { hang_up(ticket); });
+  // A cut mostly ends the instance too. After a reset, the next try meets the one before.
+  if (random_.chance(10))
+    home_.later(draw(random_, 0us, all_.how.hold / 4), [handle] { handle->reset_link(); });
+}
+
+void name_user::hang_up(std::uint64_t ticket) {
+  for (auto& [message, open] : calls_) {
+    const auto handle = open.call.wait.ticket == ticket ? open.handle.lock() : nullptr;
+    if (!handle || !open.once)
+      continue;
+    ++all_.counts.hang_ups;
+    all_.note(ticket, home_.name() + " hangs up wait " + std::to_string(ticket));
+    open.once->end_wait(node_.now());
+    return handle->send_end_of_wait(ticket);
+  }
 }
 
 // -- links ----------------------------------------------------------------------------------------
@@ -365,7 +453,7 @@ bool name_user::ask_host(std::uint64_t question, const registry::location& where
   const auto lender = std::static_pointer_cast<proxy>(asker);
   fetch.first_call = lender && host != home_.number() ? lender->lend_first_call() : 0;
   if (fetch.first_call != 0) {
-    fetch.call = calls_.at(fetch.first_call).call;
+    fetch.call = try_of(fetch.first_call);
     fetch.chain = calls_.at(fetch.first_call).chain;
     (void)open_.add(fetch.first_call, {fetch.first_call, host});
     loans_.emplace(question, loan{lender, fetch.first_call, host});
@@ -465,6 +553,7 @@ void name_user::receive(process_number from, const letter& what) {
     case letter::kind::message:
     case letter::kind::let_gone:
     case letter::kind::wants_passage:
+    case letter::kind::end_wait:
       return;
   }
 }

@@ -51,7 +51,8 @@ private:
   struct open_call {
     state_call call;
     std::weak_ptr<proxy> handle;
-    /// Only with an idempotency key. Such a call holds its handle until its last try has ended.
+    /// Only with an idempotency key or a condition. Such a call holds its handle until its last try
+    /// has ended.
     std::optional<session::once_caller> once;
     call_chain chain{};
     std::function<void()> on_ended{};
@@ -70,8 +71,14 @@ private:
   void send_later(const std::shared_ptr<proxy>& one, unsigned messages, generator own);
   void link_ended(process_number peer);
   [[nodiscard]] state_call draw_call(const term& name, generator& own);
-  /// Sends a call with an idempotency key again if session::once_caller says so.
+  void add_condition(state_call& call, generator& own) const;
+  /// The call of this message, with the times of its wait as they are now.
+  [[nodiscard]] state_call try_of(std::uint64_t message) const;
+  /// Sends a call again if session::once_caller says so.
   void call_ended(std::uint64_t message, errc code);
+  [[nodiscard]] session::once_caller::step step_after(session::once_caller& once, errc code);
+  void begin_wait(state_call& call, const std::shared_ptr<proxy>& handle);
+  void hang_up(std::uint64_t ticket);
 
   // -- for the resolver ---------------------------------------------------------------------------
   [[nodiscard]] bool ask_host(std::uint64_t question, const registry::location& where,

@@ -45,7 +45,10 @@ std::string knobs_of(const run_options& options, knobs& out) {
   bool with_feed = with_state && options.seed > 100'000 && options.seed % 4 >= 2;
   for (const auto& [name, value] : options.differs.set)
     with_feed = name == "feed" ? value == "1" : with_feed;
-  if (with_state || with_feed)
+  out.waits = with_state && options.seed > 1000 && options.seed % 61 >= 39;
+  for (const auto& [name, value] : options.differs.set)
+    out.waits = name == "waits" ? value == "1" : out.waits;
+  if (with_state || with_feed || out.waits)
     out.add_state();
   if (with_feed)
     out.add_feed();

@@ -61,6 +61,7 @@ void singleton_host::take_chain(process_number from, const letter& request) {
 
 void singleton_host::check_work(const session::host_output::check_requests& check) {
   using enum session::work_left;
+  states_.return_waiters(check.instance);
   const auto found = instances_.find(check.instance);
   const auto work = found == instances_.end()                                      ? backlog
                     : found->second.open_requests + found->second.own_requests > 0 ? waiting

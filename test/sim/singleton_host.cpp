@@ -131,8 +131,18 @@ void singleton_host::receive(process_number from, const letter& what) {
     use([&](time_point now) { host_.on_let_go(now, peer, what.name, what.grant); });
   else if (what.what == letter::kind::wants_passage)
     use([&](time_point now) { host_.on_passage_request(now, peer, what.name, what.grant); });
+  else if (what.what == letter::kind::end_wait)
+    states_.end_wait(what.instance, what.message);
   else if (what.what == letter::kind::link_ended)
-    use([&](time_point now) { host_.on_peer_gone(now, peer); });
+    on_link_ended(peer);
+}
+
+void singleton_host::on_link_ended(session::peer_id peer) {
+  use([&](time_point now) { host_.on_peer_gone(now, peer); });
+  // The instances may hear of it only after the next try has come by a new link.
+  if (all_.how.waits)
+    home_.later(random_.chance(50) ? 0us : draw(random_, 0us, all_.how.ttl),
+                [this, peer] { ended_links_.insert(peer); });
 }
 
 void singleton_host::use(const std::function<void(time_point)>& input) {
@@ -205,6 +215,10 @@ void singleton_host::carry_out(const session::host_output::any& output) {
         if (all_.deploys && x.requests_open)
           all_.judge.hear(
             wrong("deploy", "the hand-over of " + x.name.text() + " has used up its time"));
+        // Only a silent node can have sent a try since the last check has returned them.
+        if (checker_.promised_no_loss(x.instance) && states_.has_waiters(x.instance))
+          all_.judge.hear(wrong("waiting calls", "the hand-over of " + x.name.text()
+                                                   + " has waited for calls that wait"));
         exit(x.instance);
       },
       [&](const out::open_passage& x) {
@@ -393,8 +407,9 @@ void singleton_host::take_message(process_number from, const letter& what) {
   if (runs && !what.chain.stops.empty())
     return take_chain(from, what);
   if (runs && states_.has(what.instance)) {
-    states_.handle(what.instance, what.call,
-                   [this, from, what](errc code) { finish_request(from, what, code); });
+    states_.handle(
+      what.instance, what.call, [this, from, what](errc code) { finish_request(from, what, code); },
+      [this, peer = peer_of(from, what.link)] { return ended_links_.contains(peer); });
     // A handler throws while the save of the turn before is under way.
     if (!all_.calm && random_.chance(4))
       home_.later(draw(random_, 0us, all_.how.delay_max * 4),

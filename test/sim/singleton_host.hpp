@@ -82,6 +82,7 @@ private:
   void tell_agent(std::function<void(session::agent&, time_point)> report) override;
   void loaded(const session::load_result& outcome) override;
   void send(session::peer_id peer, letter what);
+  void on_link_ended(session::peer_id peer);
   void return_first_calls();
   void give_handle(const session::host_output::give_handle& output);
 
@@ -119,6 +120,8 @@ private:
   std::map<std::pair<session::peer_id, std::uint64_t>, letter> first_calls_;
   /// Those that are on their way to an instance, with their senders.
   std::deque<std::pair<process_number, letter>> taken_calls_;
+  /// C21: the instances know that these callers have left.
+  std::set<session::peer_id> ended_links_;
   /// The agent's mailbox.
   std::deque<std::function<void(session::agent&, time_point)>> reports_;
   moment wake_at_ = moment::max();

@@ -63,6 +63,15 @@ struct stats {
   std::uint64_t alarms = 0;
   std::uint64_t row_effects = 0;
   std::uint64_t requests_given_up = 0;
+  /// Calls whose first try has heard "not yet".
+  std::uint64_t waits = 0;
+  /// Tries that have waited at an instance: until a change, until their end, or until a hand-over.
+  std::uint64_t waits_woken = 0;
+  std::uint64_t waits_ended = 0;
+  std::uint64_t waits_returned = 0;
+  /// Tries that follow one whose outcome is unknown.
+  std::uint64_t waits_resent = 0;
+  std::uint64_t hang_ups = 0;
   std::uint64_t feed_pages = 0;
   /// Pages that were current.
   std::uint64_t feed_moments = 0;
@@ -132,6 +141,12 @@ struct stats {
     f("alarms", self.alarms);
     f("row_effects", self.row_effects);
     f("requests_given_up", self.requests_given_up);
+    f("waits", self.waits);
+    f("waits_woken", self.waits_woken);
+    f("waits_ended", self.waits_ended);
+    f("waits_returned", self.waits_returned);
+    f("waits_resent", self.waits_resent);
+    f("hang_ups", self.hang_ups);
     f("feed_pages", self.feed_pages);
     f("feed_moments", self.feed_moments);
     f("feed_resets", self.feed_resets);

@@ -140,6 +140,26 @@ TEST_CASE("world: readers of the feed meet every kind of change") {
   CHECK(all.feed_spills > 50);
 }
 
+TEST_CASE("world: calls that wait come to an end in every way") {
+  install_check_handler();
+  run_options options;
+  options.steps = 10'000;
+  options.differs.set = {{"waits", "1"}};
+  stats all;
+  for (options.seed = 1; options.seed <= 20; ++options.seed) {
+    const auto result = run(options);
+    INFO("seed ", options.seed, ": ", explain(result, "paxtor-sim"));
+    CHECK(!result.found);
+    add(all, result.counts);
+  }
+  CHECK(all.waits > 200);
+  CHECK(all.waits_woken > 100);
+  CHECK(all.waits_ended > 30);
+  CHECK(all.waits_returned > 30);
+  CHECK(all.waits_resent > 30);
+  CHECK(all.hang_ups > 30);
+}
+
 TEST_CASE("world: runs that join lose their stores in each way, and recover") {
   install_check_handler();
   run_options options;
