@@ -46,7 +46,9 @@ auto once_caller::on_not_yet(time_point now, bool caller_waits) -> step {
   pause_ = {};
   if (caller_waits && now < deadline_)
     return retry{duration::zero()};
-  return may_have_run_ ? step{report_unknown{}} : report_timeout{};
+  if (may_have_run_ && !canary("NOT_YET_HIDES_EARLIER_TRY"))
+    return report_unknown{};
+  return report_timeout{};
 }
 
 auto once_caller::on_wait_ended(time_point now, errc code, bool caller_waits) -> step {

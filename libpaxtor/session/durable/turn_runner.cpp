@@ -326,8 +326,8 @@ call_result turn_runner::on_call(const incoming_call& call, const call_handler& 
     });
     // A call that has failed may run when it comes again. A refusal is an answer, and so is final.
     const bool is_refusal = failure && failure->what == turn_failure::kind::refusal;
-    const bool needs_receipt =
-      call.key && (call.key->needed_for_ms == 0 || changes_ != earlier_changes);
+    const bool has_changed = changes_ != earlier_changes && !canary("ADDED_KEY_GETS_NO_RECEIPT");
+    const bool needs_receipt = call.key && (call.key->needed_for_ms == 0 || has_changed);
     if (needs_receipt && (!failure || is_refusal || canary("FAILED_TURN_LEAVES_RECEIPT")))
       instance_.record(now_ms, call.key->text, call.key->expires_ms,
                        is_refusal ? failure->packed : std::move(reply.packed), call.key->request,

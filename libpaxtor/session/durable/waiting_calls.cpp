@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/session/durable/turn_runner.hpp"
 
 namespace paxtor::session {
@@ -12,7 +13,8 @@ namespace paxtor::session {
 void waiting_calls::add(const terms& wait, std::unique_ptr<waiter> call) {
   // An earlier try must not run after this one has told its caller that nothing was done.
   const auto ticket_of = [](const entry& waiting) { return waiting.wait.ticket; };
-  if (const auto copy = std::ranges::find(calls_, wait.ticket, ticket_of); copy != calls_.end()) {
+  if (const auto copy = std::ranges::find(calls_, wait.ticket, ticket_of);
+      copy != calls_.end() && !canary("EARLIER_TRY_KEEPS_WAITING")) {
     end(*copy->call, wait_end::returned);
     erase(copy);
   }
@@ -141,7 +143,8 @@ void waiting_calls::end_late_calls(time_point now) {
 
 void waiting_calls::end(waiter& call, wait_end why) {
   // The other two also say that no earlier try has run, which only the key's owner can know.
-  call.end(why, why == wait_end::returned ? std::nullopt : turns_->hold_reply());
+  const bool needs_gate = why != wait_end::returned && !canary("END_OF_WAIT_SKIPS_GATE");
+  call.end(why, needs_gate ? turns_->hold_reply() : std::nullopt);
 }
 
 auto waiting_calls::erase(position place) -> position {
