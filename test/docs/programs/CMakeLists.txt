@@ -16,7 +16,7 @@ endforeach()
 
 # The other examples need a cluster: the commands of the manual's pages run them.
 foreach(name IN LISTS programs ITEMS quickstart carts supervisor pool election invoice_test account_test
-                                     transfer ticket_shop_test)
+                                     transfer ticket_shop_test otlp_exporter_test)
   add_test(NAME "examples: ${name}" COMMAND example-${name})
 endforeach()
 add_test(NAME "examples: shop --help" COMMAND example-shop --help)
