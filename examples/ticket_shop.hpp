@@ -47,6 +47,7 @@ using namespace std::chrono_literals;
 using hold_atom = caf::put_atom;
 using confirm_atom = caf::ok_atom;
 using release_atom = caf::delete_atom;
+using outcome_atom = caf::join_atom;
 
 inline caf::behavior event(paxtor::durable<>* self) {
   const auto seats = self->map<int, seat>("seats");
@@ -85,14 +86,16 @@ inline caf::behavior event(paxtor::durable<>* self) {
   };
 }
 
-/// Both messages answer how the order stands: "open", "done", "taken", "declined", "refunded" or
-/// "needs a person".
+/// Each message answers how the order stands: "open", "done", "taken", "declined", "refunded" or
+/// "needs a person". `outcome_atom` waits while it is open.
 #ifdef CAF_VERSION_MAJOR
 using order_actor =
-  caf::typed_actor<caf::result<std::string>(purchase), caf::result<std::string>(caf::get_atom)>;
+  caf::typed_actor<caf::result<std::string>(purchase), caf::result<std::string>(caf::get_atom),
+                   caf::result<std::string>(outcome_atom)>;
 #else
 using order_actor = caf::typed_actor<caf::replies_to<purchase>::with<std::string>,
-                                     caf::replies_to<caf::get_atom>::with<std::string>>;
+                                     caf::replies_to<caf::get_atom>::with<std::string>,
+                                     caf::replies_to<outcome_atom>::with<std::string>>;
 #endif
 
 /// A saga: each step runs when the one before has been answered.
@@ -134,6 +137,11 @@ public:
         return self_->tag();
       },
       [this](caf::get_atom) { return self_->tag(); },
+      [this](outcome_atom) -> caf::result<std::string> {
+        if (self_->tag() == "open")
+          return self_->not_yet();
+        return self_->tag();
+      },
     };
   }
 
@@ -168,7 +176,8 @@ inline void add_shop(caf::actor_system_config& config, const payment_service& pa
                            {.jobs = {{"charge", charge}, {"refund", refund}},
                             .job_threads = 4,
                             .calls = {{"buy", paxtor::json_call<std::string(purchase)>},
-                                      {"status", paxtor::json_call<std::string(caf::get_atom)>}},
+                                      {"status", paxtor::json_call<std::string(caf::get_atom)>},
+                                      {"outcome", paxtor::json_call<std::string(outcome_atom)>}},
                             .transactional = true});
   paxtor::add_durable_type(
     config, "event", event,

@@ -91,6 +91,21 @@ TEST_CASE_FIXTURE(shop_test, "an order whose host crashes during the payment is 
   CHECK(payments.charges == 1);
 }
 
+TEST_CASE_FIXTURE(shop_test, "a call for the outcome waits while the order is open") {
+  buy_without_answer("first");
+  const auto order = caller.cluster().name<shop::order_actor>("first", "order");
+  const caf::scoped_actor self{caller.system()};
+  auto outcome = caller.cluster().request_retrying(self, order, 10min, shop::outcome_atom{});
+  // A plain request does not wait.
+  const auto early = ask("first", shop::outcome_atom{});
+  REQUIRE_FALSE(early);
+  CHECK(paxtor::code_of(early.error()) == paxtor::errc::busy);
+  cluster.host_of("first").crash();
+  payments.times_out = false;
+  std::move(outcome).receive([](const std::string& tag) { CHECK(tag == "done"); },
+                             [](const caf::error& error) { FAIL(paxtor::describe(error)); });
+}
+
 TEST_CASE_FIXTURE(shop_test, "a payment with an unknown outcome is refunded, and frees the seat") {
   buy_without_answer("slow");
   cluster.advance_time(5min);
