@@ -13,7 +13,7 @@ add_test(NAME "docs: a message that is not in the source is found" COMMAND ${mes
 
 foreach(page IN ITEMS start.md operate/backup.md operate/recovery.md operate/security.md operate/undo.md
                      operate/maintenance.md operate/saved-state.md guide/calls.md guide/follow.md guide/shell.md
-                     operate/scale.md guide/core.md)
+                     operate/scale.md guide/core.md guide/traces.md guide/waiting.md)
   add_test(NAME "docs: the commands of ${page} work"
            COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/run_page.py" "${PROJECT_SOURCE_DIR}/docs/${page}"
                    $<TARGET_FILE_DIR:paxtor_program> "${PROJECT_BINARY_DIR}/examples")

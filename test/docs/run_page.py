@@ -75,6 +75,7 @@ def run(page: Path, folders: list[str], work: Path) -> bool:
     environment = {name: value for name, value in os.environ.items() if not name.startswith("PAXTOR_")}
     environment["PATH"] = os.pathsep.join([*map(os.path.abspath, folders), os.environ["PATH"]])
     environment["PAXTOR_JOIN_TIMEOUT"] = "60s"  # The machine may be busy.
+    environment["page"] = str(page.resolve())
     environment["transcript"] = str(transcript)
     command = ["bash", "-c", script_of(page)]
     status = None

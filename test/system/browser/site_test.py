@@ -60,6 +60,9 @@ SEARCHES = {
     "string not UTF-8": "guide/follow",
     "archive format": "operate/undo",
     "passage": "internals/glossary",
+    "long polling": "guide/waiting",
+    "OpenTelemetry tracing": "guide/traces",
+    "correlation id": "guide/traces",
     "courier": "internals/glossary",
 }
 
