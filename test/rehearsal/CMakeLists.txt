@@ -11,7 +11,8 @@ else()
   set(release ${PROJECT_VERSION})
 endif()
 
-add_executable(paxtor-rehearsal service/gateway.cpp service/ledger.cpp service/main.cpp service/singletons.cpp)
+add_executable(paxtor-rehearsal service/gateway.cpp service/ledger.cpp service/main.cpp service/singletons.cpp
+                                service/waiters.cpp)
 set_target_properties(paxtor-rehearsal PROPERTIES UNITY_BUILD ON)
 target_include_directories(paxtor-rehearsal PRIVATE ../..)
 target_link_libraries(paxtor-rehearsal PRIVATE paxtor::paxtor)
@@ -19,7 +20,8 @@ target_link_libraries(paxtor-rehearsal PRIVATE paxtor::paxtor)
 target_compile_options(paxtor-rehearsal PRIVATE -Wno-deprecated-declarations)
 target_compile_definitions(paxtor-rehearsal PRIVATE HAS_RELEASE_0_6=$<VERSION_GREATER_EQUAL:${release},0.6>
                                                     HAS_RELEASE_0_7=$<VERSION_GREATER_EQUAL:${release},0.7>
-                                                    HAS_RELEASE_0_8=$<VERSION_GREATER_EQUAL:${release},0.8>)
+                                                    HAS_RELEASE_0_8=$<VERSION_GREATER_EQUAL:${release},0.8>
+                                                    HAS_RELEASE_0_9=$<VERSION_GREATER_EQUAL:${release},0.9>)
 if(release VERSION_GREATER_EQUAL 0.9)
   target_compile_definitions(paxtor-rehearsal PRIVATE PAXTOR_REQUESTED_RELEASE=9)
 endif()

@@ -15,8 +15,8 @@ from collections.abc import Callable
 from itertools import cycle, islice, product
 
 from faults import FAULTS, FLOODED_KEY
-from ledger import BULKY, Ledger
-from message import REQUESTS
+from ledger import BULKY, QUEUE, STOPS, Ledger
+from message import REQUESTS, WAITERS
 from network import Network
 from nodes import EXTRA_HOSTS, GATEWAYS, HOSTS, HTTP_PORTS, MIB, OLD_NODES, PORTS, STEADY_HOSTS, VOTERS, Nodes
 from planting import bystanders, overlooked
@@ -26,7 +26,8 @@ from web import Pool
 PARTS = {"chat": {"chat": 200}, "durable_chat": {"durable_chat": 400}, "carts": {"cart": 500},
          "supervisor": {"supervisor": 200}, "poller": {"poller": 300}, "subscribers": {"subscriber": 0, "guest": 1500},
          "rosters": {"roster": 4000}, "dispatcher": {"client": 500, "visitor": 300}, "reports": {"report": 5000},
-         "bulletin": {"watcher": 0, "board": 0}, "payments": {"payment": 300}, "imports": {"import": 500}, "http": {}}
+         "bulletin": {"watcher": 0, "board": 0}, "payments": {"payment": 300}, "imports": {"import": 500}, "http": {},
+         "queue": {"task": 500, "waiters": 0}}
 EVENTS = ("passivation", "burst", "move", "cache", *FAULTS)
 DEPLOYS = ("drain", "sigterm")
 SCALINGS = ("scale_out", "scale_in")
@@ -48,6 +49,10 @@ def other_than(host: str) -> str:
     return STEADY_HOSTS[(HOSTS.index(host) - 1) % len(STEADY_HOSTS)]
 
 
+def can_wait(build: dict[str, str]) -> bool:
+    return tuple(map(int, build["release"].split(".")[:2])) >= (0, 9)
+
+
 def plan(options: Namespace) -> list[tuple[str, str]]:
     """The events, each with its host. The deploys roll through the hosts, and the seed places the rest."""
     chance = random.Random(options.seed)
@@ -64,7 +69,8 @@ def plan(options: Namespace) -> list[tuple[str, str]]:
 class Day:
     def __init__(self, options: Namespace) -> None:
         self.options = options
-        self.parts = [part for part in PARTS if part not in options.without]
+        self.parts = [part for part in PARTS if part not in options.without
+                      and (part != "queue" or can_wait(options.build))]
         self.chance = random.Random(options.seed)
         self.network = Network(options.round_trip)
         self.writer = os.open("ledger", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
@@ -123,7 +129,7 @@ class Day:
         """Waits for the messages that were sent until now. `only_calls`: for the small requests of the gateways."""
         self.read()
         awaited = [message for message in self.ledger.owed() if message.id not in self.given_up and (
-            not only_calls or message.verb in REQUESTS and message.process.startswith(GATEWAYS)
+            not only_calls or message.verb in REQUESTS - WAITERS and message.process.startswith(GATEWAYS)
             and message.receiver not in BULKY)]
         if not self.wait(lambda: not any(map(self.ledger.is_owed, awaited))):
             self.given_up |= {message.id for message in awaited}
@@ -149,6 +155,13 @@ class Day:
                   and key not in BULKY and not key.startswith(("cart", "board", "store"))]
         self.require("the singletons answer again", lambda: all(successes[route] > now for route in routes))
 
+    def await_waiters(self) -> None:
+        """A day in which no call has waited proves nothing about waiters."""
+        if self.options.mix:
+            self.place(QUEUE, next(host for host in STEADY_HOSTS if host not in OLD_NODES))
+        if not self.wait(lambda: self.ledger.waited_at):
+            self.record("finding", "nothing_waited", "the queue had a task for each poll")
+
     def carry_out(self, name: str, order: str, longer: float = 0) -> None:
         """Gives an order, and waits until it is done."""
         self.read()
@@ -161,7 +174,7 @@ class Day:
         pids = {name: self.nodes.start(name, build) for name, build in builds.items()}
         for name in pids:
             if name in HOSTS and "http" in self.parts:
-                self.pool.add(self.nodes.process_name(name), HTTP_PORTS[name])
+                self.pool.add(self.nodes.process_name(name), HTTP_PORTS[name], can_wait(builds[name]))
         self.require(f"{', '.join(pids)} had joined", lambda: all(
             name in VOTERS or self.ledger.progress["joined", str(pid)] for name, pid in pids.items()))
 
@@ -191,6 +204,8 @@ class Day:
                     self.place(key, other_than(host))
         if event in ("reset", "crash") and "payments" in self.parts:
             self.place(self.chance.choice(["account.0", "journal"]), host)
+        if event in (*STOPS, "reset", "crash") and "queue" in self.parts:
+            self.place(QUEUE, host)
         if event == "flood":
             self.operate("whereis", FLOODED_KEY, "--type", FLOODED_KEY)
             self.place(FLOODED_KEY, host)
@@ -332,6 +347,8 @@ class Day:
         self.require("a request was answered", lambda: self.ledger.latest_success)
         if "http" in self.parts:
             self.pool.start(options.load)
+            if "queue" in self.parts:
+                self.pool.start_pollers()
         self.await_arrivals()
         self.await_recovery()
 
@@ -365,8 +382,11 @@ class Day:
             self.let_pass(self.chance.uniform(0.2, 1))
         if "http" in self.parts and not self.wait(lambda: self.pool.has_reused):
             self.record("finding", "no_connection_kept", "each HTTP call needed a new connection")
+        if "queue" in self.parts:
+            self.await_waiters()
         self.record("over", "day")
         self.await_arrivals()
+        self.wait(lambda: not self.ledger.untaken_tasks())
         self.await_news()
 
     def say(self, text: str) -> None:
@@ -392,7 +412,7 @@ class Day:
                 "messages": len(ledger.messages), "failed_requests": len(ledger.failed()),
                 "unanswered_requests": missing.count(True), "lost_messages": missing.count(False),
                 "counted_losses": ledger.counted_losses, "planted_losses": len(planted),
-                "moves": ledger.moves_to.total(),
+                "moves": ledger.moves_to.total(), "tasks": len(ledger.takers), "moved_waiters": ledger.moved_waiters(),
                 "longest_wait_ms": {event: wait // 1000 for event, wait in ledger.longest_wait_us.items()},
                 "peak_memory_mib": self.nodes.peak_mib, "link_bytes": self.network.bytes(),
                 "findings": {kind: {"count": len(cases), "first": cases[:3]}

@@ -5,6 +5,11 @@ An entry is a line: MICROSECONDS PROCESS VERB SUBJECT DETAIL. The id of a messag
   ask ID [VIA], tell ID     a request or a one-way message is sent through a named handle
   push ID [VIA]             a one-way message is sent to a spawned actor of a gateway
   once ID, mail ID          a request with an idempotency key, or a durable message, is sent
+  poll ID, wait ID          a call that may wait is sent: it takes a task from the queue, or only reads
+  waiting ID                its handler has said not_yet, for the first time in this instance
+  took ID [TASK]            a poll gets its reply; a task is the id of the request that has queued it
+  expired ID                a poll gets timed_out, and its sender relies on it to have taken nothing
+  early ID PROCESS TEXT     an attempt has ended before its timeout, at this HTTP server or at "-"
   handled ID [FLAW]         the receiver's handler runs
   applied ID N              likewise, and it raises its durable counter to N
   answered ID [FLAW]        the sender gets the reply
@@ -29,13 +34,16 @@ from collections import Counter, defaultdict
 from dataclasses import replace
 
 from faults import FAULTS, FLOODED_KEY, Crash, Fault, Flood
-from message import DURABLE, REQUESTS, Message
+from message import DURABLE, REQUESTS, WAITERS, Message
 
 # These errors tell the caller that no handler has run.
 NOT_HANDLED = {"not_delivered", "overloaded", "no_host", "type_mismatch", "start_failed"}
 # The time of these requests depends on their size, or on the flood's backlog.
 BULKY = {"renderer.reports", "roster", FLOODED_KEY}
 CALM = "calm"
+QUEUE = "queue"
+# In these events, a host stops in good order.
+STOPS = {"drain", "sigterm", "scale_in"}
 # A first subscription can cross a passivation. After so many events, the host must know of it.
 SETTLED_EVENTS = 6
 
@@ -58,6 +66,12 @@ class Ledger:
         self.progress: Counter[tuple[str, str]] = Counter()
         self.longest_wait_us: dict[str, int] = {}
         self.counted_losses = 0
+        # For each waiter: the hosts at which it has waited.
+        self.waited_at: defaultdict[str, set[str]] = defaultdict(set)
+        # For each task: the poll that has got it.
+        self.takers: dict[str, str] = {}
+        self._queued: list[Message] = []
+        self._stopping: set[str] = set()
         self._event = CALM
         self._is_over = False
         self._has_caf_1 = False
@@ -85,11 +99,11 @@ class Ledger:
         match verb:
             case "mail" if subject in self.messages:
                 pass  # A crash has undone the handler that first took this number.
-            case "ask" | "tell" | "push" | "once" | "mail" | "published":
+            case "ask" | "tell" | "push" | "once" | "mail" | "published" | "poll" | "wait":
                 self._on_sent(Message(subject, verb, process, detail, self.position, now_us, self._event,
                                       is_due=not self._is_over, has_direct_reply=self._has_caf_1 and bool(detail)),
                               fault)
-            case "handled" | "applied" | "answered" | "failed" if subject not in self.messages:
+            case "handled" | "applied" | "answered" | "failed" | "took" | "expired" if subject not in self.messages:
                 self.find("never_sent", subject)
             case "heard" if subject not in self._published:
                 self.find("never_sent", subject)
@@ -102,6 +116,16 @@ class Ledger:
                 self._on_outcome(self.messages[subject], verb, now_us)
             case "failed":
                 self._on_outcome(self.messages[subject], detail, now_us)
+            case "waiting":
+                self.waited_at[subject].add(process)
+            case "took":
+                self._on_took(self.messages[subject], detail)
+                self._on_outcome(self.messages[subject], "answered", now_us)
+            case "expired":
+                self._on_outcome(self.messages[subject], verb, now_us)
+            case "early":
+                if words[0] not in self._stopping:
+                    self.find("wait_ended_early", f"{subject} at {detail}")
             case "retried":
                 if not self._has_crashed(words[0]):
                     self.find("http_call_failed", f"{subject} at {detail}")
@@ -138,6 +162,8 @@ class Ledger:
                     self.find("job_ran_twice", f"{subject} on {process}")
             case "begin":
                 self._event = subject
+                if subject in STOPS:
+                    self._stopping.add(detail)
                 if subject in FAULTS:
                     self.faults.append(FAULTS[subject](detail, {key: at[0] for key, at in self.instances.items()}))
             case "strike" if fault:
@@ -173,6 +199,8 @@ class Ledger:
             self._published[message.id] = message
         else:
             self.messages[message.id] = self.under_way[message.id] = message
+        if (message.verb, message.receiver) == ("once", QUEUE):
+            self._queued.append(message)
         if fault:
             self._fault_of[message.id] = fault
             fault.sent[message.id] = message
@@ -220,11 +248,21 @@ class Ledger:
     def _on_answered(self, message: Message, flaw: str) -> None:
         if flaw:
             self.find("wrong_content", f"{message.id} got {flaw}")
-        if not message.handler or message.is_undone:
+        # A wait only reads, so its handler may run any number of times, and records none.
+        if message.verb != "wait" and (not message.handler or message.is_undone):
             self.find("answered_unhandled", message.id)
         route = message.process, message.receiver
         self.latest_success[route] = max(self.latest_success.get(route, 0), message.position)
         self._on_arrival(message)
+
+    def _on_took(self, poll: Message, task: str) -> None:
+        self._on_answered(poll, "")
+        if not task:
+            return
+        if task not in self.messages or not self.messages[task].handler:
+            self.find("wrong_content", f"{poll.id} got {task}, which is not in the queue")
+        if self.takers.setdefault(task, poll.id) != poll.id:
+            self.find("task_taken_twice", f"{task} by {self.takers[task]} and {poll.id}")
 
     def _on_outcome(self, message: Message, outcome: str, now_us: int) -> None:
         if message.outcome:
@@ -232,7 +270,7 @@ class Ledger:
             return
         message.outcome, message.outcome_position, message.outcome_us = outcome, self.position, now_us
         self.under_way.pop(message.id, None)
-        if message.receiver not in BULKY:
+        if message.receiver not in BULKY and message.verb not in WAITERS:
             # An event can hold up a request that was sent just before it.
             event = self._event if message.event == CALM else message.event
             self.longest_wait_us[event] = max(self.longest_wait_us.get(event, 0), now_us - message.sent_us)
@@ -281,7 +319,15 @@ class Ledger:
         return list(filter(self.is_owed, self.under_way.values()))
 
     def failed(self) -> list[Message]:
-        return [message for message in self.messages.values() if message.outcome not in ("", "answered")]
+        return [message for message in self.messages.values() if message.outcome not in ("", "answered", "expired")]
+
+    def untaken_tasks(self) -> list[Message]:
+        return [task for task in self._queued
+                if task.is_due and task.outcome == "answered" and task.id not in self.takers]
+
+    def moved_waiters(self) -> int:
+        """The calls that have waited at one host, and then at another."""
+        return sum(len(hosts) > 1 for hosts in self.waited_at.values())
 
     def uncounted_losses(self, fault: Fault) -> int:
         """Paxtor counts only the one-way messages of named handles."""
@@ -300,6 +346,11 @@ class Ledger:
                 found["false_error"].append(text)
             if not self.is_excused(message):
                 found["failed"].append(text)
+        for message in self.messages.values():
+            if message.outcome == "expired" and message.handler:
+                found["false_error"].append(f"{message.event}: {message.id} timed_out")
+        for task in self.untaken_tasks():
+            found["task_lost"].append(f"{task.event}: {task.id}")
         for message in self.owed():
             found["unanswered" if message.verb in REQUESTS else "lost"].append(f"{message.event}: {message.id}")
         for fault in self.faults:

@@ -4,7 +4,7 @@ import random
 import unittest
 
 from faults import FAULTS, FIRST_ARTICLES
-from ledger import NOT_HANDLED, SETTLED_EVENTS, Ledger
+from ledger import NOT_HANDLED, SETTLED_EVENTS, STOPS, Ledger
 from planting import bystanders, overlooked
 
 CALL = "ask g>warm#1; handled g>warm#1; answered g>warm#1"
@@ -12,6 +12,7 @@ CALL = "ask g>warm#1; handled g>warm#1; answered g>warm#1"
 HOSTS = "h1: activated near 1; h1: activated indexer 2; h2: activated far 3"
 CUTS = ("reset", "crash")
 ARTICLES = "; ".join(f"tell a>indexer#{number}; h1: handled a>indexer#{number}" for number in range(FIRST_ARTICLES))
+TASK = "once a>queue#1; h1: applied a>queue#1 1; answered a>queue#1"
 
 
 def lines_of(entries: list[str]) -> list[str]:
@@ -224,6 +225,49 @@ class Judge(unittest.TestCase):
             for server in ("h1", "h2"):
                 call = f"once a>near#1; retried a>near#1 {server} closed; applied a>near#1 1; answered a>near#1"
                 self.check(during(event, call), *([] if (event, server) == ("crash", "h1") else ["http_call_failed"]))
+
+    def test_each_task_goes_to_exactly_one_poller(self) -> None:
+        first = f"poll p>queue#1; poll q>queue#1; {TASK}"
+        takes = "h1: applied p>queue#1 2; took p>queue#1 a>queue#1"
+        for entries, *kinds in ((f"{takes}; expired q>queue#1",),
+                                (f"{takes}; h1: applied q>queue#1 3; took q>queue#1",),
+                                (f"{takes}; h1: applied q>queue#1 3; took q>queue#1 a>queue#1", "task_taken_twice"),
+                                (f"{takes}; h1: applied q>queue#1 3; took q>queue#1 a>queue#2", "wrong_content"),
+                                (f"{takes}; h1: applied p>queue#1 3; expired q>queue#1", "handled_twice"),
+                                ("took p>queue#1 a>queue#1; expired q>queue#1", "answered_unhandled"),
+                                ("expired p>queue#1; expired q>queue#1", "task_lost")):
+            self.check(f"{first}; {entries}", *kinds)
+        self.check(f"over day; {TASK}")
+
+    def test_a_crash_may_give_a_task_to_another_poller_only_before_the_reply(self) -> None:
+        before = f"{TASK}; poll p>queue#1; poll q>queue#1; h1: applied p>queue#1 2"
+        again = "h2: applied q>queue#1 2; took q>queue#1 a>queue#1"
+        self.check(during("crash", f"{again}; expired p>queue#1", before))
+        self.check(during("crash", f"took p>queue#1 a>queue#1; {again}", before), "task_taken_twice", "wrong_state")
+
+    def test_a_poll_that_has_timed_out_takes_nothing(self) -> None:
+        for entries in ("h1: applied p>queue#1 2; expired p>queue#1", "expired p>queue#1; h1: applied p>queue#1 2"):
+            self.check(f"{TASK}; poll p>queue#1; {entries}", "false_error", "task_lost")
+
+    def test_no_event_excuses_a_waiter(self) -> None:
+        for event in (*FAULTS, *STOPS):
+            self.check(during(event, "wait a>near#1; answered a>near#1"))
+            self.check(during(event, "wait a>near#1; answered a>near#1 a count below its goal"), "wrong_content")
+            for verb in ("poll", "wait"):
+                self.check(during(event, f"{verb} a>near#1"), "unanswered")
+                for code in ("outcome_unknown", "not_delivered", "timed_out", "busy"):
+                    self.check(during(event, f"{verb} a>near#1; failed a>near#1 {code}"), "failed")
+
+    def test_only_a_server_that_stops_ends_a_wait_early(self) -> None:
+        for event in (*FAULTS, *STOPS):
+            for server in ("h1", "h2", "-"):
+                call = f"poll a>near#1; early a>near#1 {server} text; expired a>near#1"
+                self.check(during(event, call), *([] if event in STOPS and server == "h1" else ["wait_ended_early"]))
+
+    def test_a_waiter_moves_if_it_waits_at_two_hosts_and_its_time_is_no_delay(self) -> None:
+        day = "wait a>b#1; wait c>b#1; h1: waiting a>b#1; h2: waiting a>b#1; h2: waiting c>b#1; answered a>b#1"
+        self.assertEqual(read(day.split(";")).moved_waiters(), 1)
+        self.assertEqual(read(day.split(";")).longest_wait_us, {})
 
     def test_only_a_crash_of_its_host_costs_an_instance_its_last_save(self) -> None:
         self.check("h1: loaded c;" + during("crash", "loaded c"))

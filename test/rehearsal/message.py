@@ -2,9 +2,11 @@
 
 from dataclasses import dataclass
 
-REQUESTS = {"ask", "once"}
-# These take effect exactly once, through any fault.
-DURABLE = {"once", "mail"}
+# Their handlers may say not_yet.
+WAITERS = {"poll", "wait"}
+REQUESTS = {"ask", "once", *WAITERS}
+# These come through any fault, and take effect exactly once.
+DURABLE = {"once", "mail", *WAITERS}
 
 
 @dataclass(slots=True)
@@ -25,7 +27,7 @@ class Message:
     handler: str = ""
     # The next instance of a durable singleton has started without its change.
     is_undone: bool = False
-    # For a request: "answered", or the code and the text of its error.
+    # For a request: "answered", "expired", or the code and the text of its error.
     outcome: str = ""
     outcome_position: int = 0
     outcome_us: int = 0

@@ -105,7 +105,7 @@ def play(options: argparse.Namespace, build: dict[str, str]) -> dict:
 def column(result: dict) -> dict[str, object]:
     rows = {"": result["build"]}
     for field in ("seconds", "messages", "failed_requests", "unanswered_requests", "lost_messages", "counted_losses",
-                  "planted_losses", "moves"):
+                  "planted_losses", "moves", "tasks", "moved_waiters"):
         rows[field.replace("_", " ")] = result[field]
     for event in ("calm", *DEPLOYS, *SCALINGS, *EVENTS):
         rows[f"longest wait, {event} (ms)"] = result["longest_wait_ms"].get(event, "-")

@@ -249,6 +249,8 @@ private:
     {"watcher", [this] { spawn(watcher, new_name("watcher")); }},
     {"board", [this] { out_.ask("board", {}); }},
     {"payment", [this] { out_.ask_once("account." + std::to_string(below(account_count))); }},
+    {"task", [this] { out_.ask_once("queue"); }},
+    {"waiters", [this] { spawn_waiters(system()); }},
     {"import", [this] { ask("importer"); }},
     {"compact", [this] { out_.ask("store", report("compact"), caf::flush_atom_v); }},
     {"notes", [this] { send_notes("quiet", "notes"); }},

@@ -36,6 +36,18 @@ struct article {
   packed_text body;
 };
 
+struct task_queue {
+  /// The messages that have taken effect.
+  std::int64_t count = 0;
+  /// A task is the id of the request that has queued it.
+  std::vector<std::string> tasks;
+};
+
+/// A request with this atom takes a task from the queue.
+using take_atom = caf::delete_atom;
+/// One with this atom waits until the queue's count has reached a goal.
+using reach_atom = caf::join_atom;
+
 /// The time that the indexer takes for an article.
 inline constexpr std::chrono::milliseconds indexing_time{20};
 /// After the flood, the indexer skips its work, so that the day can go on.
@@ -46,6 +58,9 @@ inline std::atomic<bool> jobs_may_end = false;
 
 /// Subscribes `self` to the bulletin, and returns its handlers. Before 0.7.0 it hears nothing.
 caf::behavior watcher(caf::event_based_actor* self, const std::string& name);
+
+/// Spawns the actors of a gateway that wait at the queue. Before 0.9.0 there are none.
+void spawn_waiters(caf::actor_system& system);
 
 void add_singleton_types(caf::actor_system_config& config);
 
@@ -58,3 +73,4 @@ void add_unrelated_type(caf::actor_system_config& config);
 } // namespace rehearsal
 
 PAXTOR_MESSAGE(rehearsal::article, body)
+PAXTOR_MESSAGE(rehearsal::task_queue, count, tasks)

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <memory>
 #include <thread>
+#include <utility>
 
 #include <paxtor/durable.hpp>
 #if HAS_RELEASE_0_7
@@ -133,6 +134,54 @@ caf::behavior account(durable_counter* self) {
 
 caf::behavior journal(durable_counter* self) {
   return {[self](caf::put_atom, const std::string& id) { count_message(self, id); }};
+}
+
+using durable_queue = paxtor::durable<task_queue>;
+
+/// Gives each task to one poller. A host before 0.9.0 cannot wait, and answers with no task, or -1.
+caf::behavior queue(durable_queue* self) {
+  const auto count = [self](const std::string& id) {
+    record("applied", id, std::to_string(++self->edit().count));
+  };
+#if HAS_RELEASE_0_9
+  // A handler that waits runs often, so the ledger gets only its first run in each instance.
+  const auto latest_of_sender = std::make_shared<std::map<std::string, std::string>>();
+  const auto not_yet = [=](const std::string& id) {
+    if (std::exchange((*latest_of_sender)[id.substr(0, id.find('>'))], id) != id)
+      record("waiting", id);
+    return self->not_yet();
+  };
+#endif
+  return {
+    [=](caf::get_atom, const std::string& id) {
+      count(id);
+      self->edit().tasks.push_back(id);
+      return id;
+    },
+    [=](take_atom, const std::string& id) -> caf::result<std::string> {
+#if HAS_RELEASE_0_9
+      if (self->state().tasks.empty())
+        return not_yet(id);
+#endif
+      count(id);
+      auto& tasks = self->edit().tasks;
+      if (tasks.empty())
+        return std::string{};
+      auto task = tasks.front();
+      tasks.erase(tasks.begin());
+      return task;
+    },
+    [=](reach_atom, [[maybe_unused]] const std::string& id,
+        std::int64_t goal) -> caf::result<std::int64_t> {
+      if (self->state().count >= goal)
+        return self->state().count;
+#if HAS_RELEASE_0_9
+      return not_yet(id);
+#else
+      return std::int64_t{-1};
+#endif
+    },
+  };
 }
 
 caf::expected<int> long_job(const paxtor::once& /*once*/, const std::string& id) {
@@ -393,6 +442,10 @@ void add_singleton_types(caf::actor_system_config& config) {
   paxtor::add_durable_type(
     config, "account", &tracked<account, durable_counter>,
     {.calls = {{"pay", paxtor::json_call<std::string(caf::get_atom, std::string)>}},
+     .transactional = true});
+  paxtor::add_durable_type(
+    config, "queue", &tracked<queue, durable_queue>,
+    {.calls = {{"take", paxtor::json_call<std::string(take_atom, std::string)>}},
      .transactional = true});
   paxtor::add_durable_type(
     config, "order", &tracked<slow_order, durable_counter>,
