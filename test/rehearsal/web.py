@@ -147,4 +147,5 @@ class Pool:
             if status == 412 and not may_have_taken:
                 self._write("expired", name, "")
                 return
-            may_have_taken = True
+            # Each attempt joins the end of the line, so short ones might never get an answer.
+            may_have_taken, seconds = True, LONG_WAIT_SECONDS

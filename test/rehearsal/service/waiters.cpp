@@ -35,7 +35,7 @@ public:
       else if (kind_ == waiter_kind::patient_poller)
         poll_patiently(out_.next_id("poll", "queue"));
       else
-        poll_hastily(out_.next_id("poll", "queue"), false);
+        poll_hastily(out_.next_id("poll", "queue"));
     }};
   }
 
@@ -72,14 +72,13 @@ private:
             [this, id](const caf::error& error) { on_failure(id, error); });
   }
 
-  /// It trusts `timed_out`, and goes on with a new key. But once an attempt may have taken a task,
-  /// it keeps that key until it has an answer.
-  void poll_hastily(const std::string& id, bool may_have_taken) {
+  /// It trusts `timed_out`, and goes on with a new key.
+  void poll_hastily(const std::string& id) {
     const auto began_us = now_us();
     cluster_
       .request_retrying(this, out_.named("queue"), short_wait, paxtor::once{id}, take_atom{}, id)
       .then([this, id](const std::string& task) { on_task(id, task); },
-            [this, id, may_have_taken, began_us](const caf::error& error) {
+            [this, id, began_us](const caf::error& error) {
               const bool is_not_done = paxtor::code_of(error) == paxtor::errc::timed_out;
               const bool is_unknown = error == caf::sec::request_timeout
                                       || paxtor::code_of(error) == paxtor::errc::outcome_unknown;
@@ -87,11 +86,19 @@ private:
                 return on_failure(id, error);
               if (now_us() - began_us < least_wait_us)
                 record("early", id, "- " + paxtor::describe(error));
-              if (is_unknown || may_have_taken)
-                return poll_hastily(id, true);
+              if (is_unknown)
+                return repeat_poll(id);
               record("expired", id);
               go_on(false);
             });
+  }
+
+  /// The first attempt may have taken a task, so this one has its key, and waits for an answer.
+  void repeat_poll(const std::string& id) {
+    cluster_
+      .request_retrying(this, out_.named("queue"), long_wait, paxtor::once{id}, take_atom{}, id)
+      .then([this, id](const std::string& task) { on_task(id, task); },
+            [this, id](const caf::error& error) { on_failure(id, error); });
   }
 
   waiter_kind kind_;
