@@ -1,0 +1,90 @@
+// Actors that one batch has woken share a worker, unless one of them is slow.
+
+#include "net/caf/runtime/wake_batch.hpp"
+
+#include <atomic>
+#include <chrono>
+#include <mutex>
+#include <set>
+#include <thread>
+#include <vector>
+
+#include "net/caf/remoting/modules.hpp"
+#include "test/actors/nodes.hpp"
+
+namespace wake_batch_test {
+
+using namespace test;
+using paxtor::net::wake_batch;
+
+namespace {
+
+struct four_workers : caf::actor_system_config {
+  four_workers() {
+    paxtor::load(*this);
+    paxtor::net::set_workers(*this, 4);
+  }
+};
+
+/// An actor that gets `true` blocks its worker until `blocked` has reached `blocks_until`.
+struct woken_actors {
+  woken_actors() {
+    while (actors.size() < 2 * wake_batch::max_actors + 1)
+      actors.push_back(
+        system.spawn([this] { return caf::behavior{[this](bool blocks) { run(blocks); }}; }));
+  }
+
+  void run(bool blocks) {
+    blocked += blocks ? 1 : 0;
+    if (blocks)
+      (void)eventually([this] { return blocked >= blocks_until; });
+    const std::lock_guard guard{mutex};
+    threads.insert(std::this_thread::get_id());
+    ++runs;
+  }
+
+  /// Returns on how many threads the first `count` actors have run.
+  std::size_t wake(std::size_t count, bool blocks = false) {
+    runs = 0;
+    for (std::size_t i = 0; i < count; ++i)
+      actors[i]->enqueue(paxtor::net::make_anonymous_element(blocks), &batch);
+    batch.release();
+    REQUIRE(eventually([&] { return runs == count; }));
+    const std::lock_guard guard{mutex};
+    return std::exchange(threads, {}).size();
+  }
+
+  void await_shared_worker() {
+    int in_a_row = 0;
+    REQUIRE(eventually([&] { return (in_a_row = wake(4) == 1 ? in_a_row + 1 : 0) == 3; }));
+  }
+
+  std::mutex mutex;
+  std::set<std::thread::id> threads;
+  std::atomic<std::size_t> runs = 0;
+  std::atomic<int> blocked = 0;
+  int blocks_until = 4;
+  four_workers config;
+  caf::actor_system system{config};
+  std::vector<caf::actor> actors;
+  wake_batch batch{system};
+};
+
+} // namespace
+
+TEST_CASE_FIXTURE(woken_actors, "wake_batch: quick actors share a worker, and all of a burst run") {
+  await_shared_worker();
+  for (std::size_t count = 1; count <= actors.size(); ++count)
+    CHECK(wake(count) >= 1);
+}
+
+TEST_CASE_FIXTURE(woken_actors, "wake_batch: handlers that block still run in parallel") {
+  SUBCASE("from the start") {}
+  SUBCASE("after quick ones") {
+    await_shared_worker();
+  }
+  CHECK(wake(4, true) == 4);
+  await_shared_worker();
+}
+
+} // namespace wake_batch_test
