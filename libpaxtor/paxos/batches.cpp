@@ -108,7 +108,7 @@ batch_queue::ready batch_queue::take() {
   bytes_ -= first.bytes.size() - header_bytes;
   PAXTOR_CHECK("I160", !open_.empty() || (entries_ == 0 && bytes_ == 0));
   write_header(first.bytes, first.count);
-  return {batch{std::move(first.bytes)}, std::move(first.changes)};
+  return {batch{std::move(first.bytes)}, std::move(first.changes), first.count};
 }
 
 } // namespace paxtor::paxos

@@ -45,6 +45,7 @@ public:
     /// Set if the batch ends with a `configure`: nothing may be proposed beyond it until it is
     /// decided (I7).
     std::optional<configuration> changes;
+    std::size_t entries = 0;
   };
 
   explicit batch_queue(const limits& bounds) : bounds_(bounds) {}

@@ -69,7 +69,12 @@ bool pipeline::has_room() const {
              && bytes_in_flight_ < recovery_bytes_);
 }
 
-bool pipeline::next_value(batch& value, std::optional<configuration>& changes) {
+bool pipeline::gathers(time_point now) const {
+  return entries_in_flight_ >= busy_entries && now < quick_until_ && queue_.batches() == 1;
+}
+
+bool pipeline::next_value(batch& value, std::optional<configuration>& changes,
+                          std::size_t& entries) {
   if (next_ < epoch_slot_) {
     auto pos = recovered_.find(next_);
     if (pos == recovered_.end()) {
@@ -88,24 +93,27 @@ bool pipeline::next_value(batch& value, std::optional<configuration>& changes) {
   auto ready = queue_.take();
   value = std::move(ready.value);
   changes = std::move(ready.changes);
+  entries = ready.entries;
   return true;
 }
 
 std::vector<pipeline::proposal> pipeline::cut(time_point now) {
   std::vector<proposal> result;
-  while (has_room()) {
+  while (has_room() && !gathers(now)) {
     // I7, L6: nothing beyond a configure until that is decided.
     if (changing_ && !canary("PROPOSES_BEYOND_CONFIGURE"))
       break;
     const bool decided = next_is_decided();
     batch value;
     std::optional<configuration> changes;
-    if (!next_value(value, changes))
+    std::size_t entries = 0;
+    if (!next_value(value, changes, entries))
       break;
     // I5: each slot is proposed in once in a ballot. I6: only where phase 1 has asked.
     PAXTOR_CHECK("I5", in_flight_.empty() || in_flight_.back().where < next_);
     PAXTOR_CHECK("I6", next_ >= first_);
-    in_flight_.push_back(flying{next_, value, now, {}, decided});
+    in_flight_.push_back(flying{next_, value, now, {}, decided, {}, entries});
+    entries_in_flight_ += entries;
     bytes_in_flight_ += value.size();
     if (decided)
       already_decided_.values.emplace_hint(already_decided_.values.end(), next_, std::move(value));
@@ -142,6 +150,7 @@ std::vector<pipeline::proposal> pipeline::overdue(time_point now, duration patie
     }
     result.push_back({open.where, open.value, bulk ? std::optional{open.sent_at} : std::nullopt});
     open.sent_at = now;
+    open.is_repeated = true;
     open.lost_at.reset();
     open.patience = std::min(2 * open.patience, most);
   }
@@ -151,10 +160,15 @@ std::vector<pipeline::proposal> pipeline::overdue(time_point now, duration patie
 void pipeline::decided(time_point now, slot upto) {
   decided_at_ = now;
   while (!in_flight_.empty() && in_flight_.front().where <= upto) {
-    bytes_in_flight_ -= in_flight_.front().value.size();
+    const auto& oldest = in_flight_.front();
+    // A slot that was sent again may have been decided by the votes for its first copy.
+    if (oldest.entries > 0 && !oldest.is_repeated && now - oldest.sent_at < quick_commit)
+      quick_until_ = now + quick_for;
+    entries_in_flight_ -= oldest.entries;
+    bytes_in_flight_ -= oldest.value.size();
     in_flight_.pop_front();
   }
-  PAXTOR_CHECK("I160", !in_flight_.empty() || bytes_in_flight_ == 0);
+  PAXTOR_CHECK("I160", !in_flight_.empty() || (bytes_in_flight_ == 0 && entries_in_flight_ == 0));
   if (changing_ && changing_slot_ <= upto)
     changing_.reset();
   // Late votes of our own older epoch can decide recovered slots before they are proposed again.

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -23,6 +24,13 @@ namespace paxtor::paxos {
 /// lives for one epoch. Carries out I5, I6 and I7 of the proposer.
 class pipeline {
 public:
+  /// Each slot costs each voter a sync, however little it holds. So while so many entries are
+  /// undecided, the next ones gather in one slot, unless that would let them wait for a far voter:
+  /// some slot must have been decided within `quick_commit`, during the last `quick_for`.
+  static constexpr std::size_t busy_entries = 8;
+  static constexpr std::chrono::milliseconds quick_commit{1};
+  static constexpr std::chrono::milliseconds quick_for{250};
+
   struct proposal {
     slot where;
     batch value;
@@ -83,6 +91,9 @@ private:
     bool decided = false;
     /// When a probe showed that it is lost.
     std::optional<time_point> lost_at{};
+    /// 0 for what phase 1 has recovered.
+    std::size_t entries = 0;
+    bool is_repeated = false;
   };
 
   /// Runs of decided slots that are short and small are proposed like the rest.
@@ -91,7 +102,10 @@ private:
   [[nodiscard]] bool next_is_decided() const;
   /// The next slot may be proposed in, or passed over.
   [[nodiscard]] bool has_room() const;
-  [[nodiscard]] bool next_value(batch& value, std::optional<configuration>& changes);
+  /// See `busy_entries`.
+  [[nodiscard]] bool gathers(time_point now) const;
+  [[nodiscard]] bool next_value(batch& value, std::optional<configuration>& changes,
+                                std::size_t& entries);
 
   std::size_t window_;
   std::size_t recovery_window_;
@@ -104,6 +118,8 @@ private:
   already_decided already_decided_;
   std::deque<flying> in_flight_;
   std::size_t bytes_in_flight_ = 0;
+  std::size_t entries_in_flight_ = 0;
+  time_point quick_until_ = time_point::min();
   time_point decided_at_;
   bool needs_probe_ = false;
   std::optional<configuration> changing_;

@@ -68,6 +68,43 @@ TEST_CASE("recovered slots that late votes have decided are not proposed again")
   CHECK(x.idle());
 }
 
+TEST_CASE("entries gather behind a busy slot, but only while the voters are near") {
+  using namespace std::chrono_literals;
+  limits bounds;
+  bounds.batch_entries = 20;
+  pipeline x{at(2, a), bounds, slot{}, {}};
+  auto now = start;
+  const auto propose = [&](std::size_t entries) {
+    while (entries-- > 0)
+      REQUIRE(x.add({entry_kind::command, "c"}));
+    return x.cut(now).size();
+  };
+  REQUIRE(propose(0) == 1);
+  SUBCASE("near") {
+    x.decided(now += 900us, slot{1});
+    CHECK(propose(pipeline::busy_entries - 1) == 1);
+    CHECK(propose(1) == 1);
+    CHECK(propose(1) == 0);
+    CHECK_FALSE(x.idle());
+    // A full slot gains nothing by waiting.
+    CHECK(propose(20) == 1);
+    x.decided(now += 5ms, slot{4});
+    CHECK(propose(10) == 1);
+    CHECK(propose(1) == 0);
+    // The near voter has failed.
+    now += pipeline::quick_for;
+    CHECK(propose(0) == 1);
+  }
+  SUBCASE("far") {
+    REQUIRE(x.overdue(now += 10ms, 10ms, 1s).size() == 1);
+    x.decided(now += 100us, slot{1});
+    CHECK(propose(10) == 1);
+    x.decided(now += 1ms, slot{2});
+    CHECK(propose(10) == 1);
+    CHECK(propose(1) == 1);
+  }
+}
+
 TEST_CASE("no entry is proposed that is too long, or names too many voters") {
   batch_queue queue{limits{}};
   CHECK(queue.add({entry_kind::command, std::string(max_entry_bytes, 'x')}));
