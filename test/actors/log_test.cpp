@@ -20,6 +20,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <paxtor/trace.hpp>
+
 #include "actors/client/watchdog.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/base/text.hpp"
@@ -177,6 +179,29 @@ TEST_CASE("a log in JSON has one object on each line, whatever it quotes, up to 
   CHECK(lines[0] == nlohmann::json::parse(R"({"level": "warning", "message": "a \"stranger\"",
     "node": "x", "says": "\u001b[2J\n,\"port\":\ufffd", "port": "7", "node_": "y"})"));
   CHECK(lines[2].at("message") == "paxtor: a role: it is over; stopping this process");
+}
+
+TEST_CASE("trace: only a log line within a trace has its id, in text and in JSON") {
+  const std::string trace_id = "4bf92f3577b34da6a3ce929d0e0e4736";
+  const auto lines_in = [&](net::log_format format) {
+    const child writer{[&](int) {
+      net::set_format(format);
+      net::set_level(net::level::info);
+      {
+        const trace_scope traced{trace_context{"00-" + trace_id + "-00f067aa0ba902b7-00"}};
+        net::logger{"x"}.warn("within");
+      }
+      net::logger{"x"}.warn("outside");
+      net::flush_log(patience);
+    }};
+    const auto all = writer.read_all();
+    INFO(all);
+    REQUIRE(count(all, "trace_id") == 1);
+    return all;
+  };
+  CHECK(count(lines_in(net::log_format::text), "within node=x trace_id=" + trace_id + "\n") == 1);
+  const auto json = lines_in(net::log_format::json);
+  CHECK(nlohmann::json::parse(json.substr(0, json.find('\n'))).at("trace_id") == trace_id);
 }
 
 TEST_CASE("a log in JSON includes the watchdog's last line, also with a key that is cut") {

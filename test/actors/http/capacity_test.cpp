@@ -144,4 +144,21 @@ TEST_CASE("call shares: calls that have ended give all their room back") {
   }
 }
 
+TEST_CASE("C21: waiters with large arguments share a limit of bytes, and give their room back") {
+  call_shares shares{max_kept_connections};
+  const call_shares::claim call{1, "queue", paxtor::actors::max_json_bytes};
+  const auto room = paxtor::actors::max_open_argument_bytes * 3 / 4 / call.bytes;
+  for (int round = 0; round < 2; ++round) {
+    for (std::size_t i = 0; i < room; ++i) {
+      REQUIRE(shares.take(call) == call_shares::verdict::taken);
+      REQUIRE(shares.begin_wait(call));
+    }
+    REQUIRE(shares.take(call) == call_shares::verdict::taken);
+    REQUIRE_FALSE(shares.begin_wait(call));
+    shares.release(call);
+    for (std::size_t i = 0; i < room; ++i)
+      shares.end_wait(call);
+  }
+}
+
 } // namespace http_capacity_test

@@ -305,4 +305,36 @@ TEST_CASE_FIXTURE(shops, "trace: the records of a slow and of a failed request h
   }));
 }
 
+TEST_CASE_FIXTURE(shops, "trace: the record of a failed job has its id") {
+  job_fails = true;
+  REQUIRE(post("buy", "5", header()).status == 200);
+  std::string report;
+  REQUIRE(eventually([&] {
+    report = get(port, "/api/v1/why/order").body;
+    return report.find("the bank is closed") != std::string::npos;
+  }));
+  CHECK(report.find(trace_id) != std::string::npos);
+}
+
+TEST_CASE_FIXTURE(shops, "trace: a span has an error if its instance ends before the save") {
+  const auto& first = cluster.node("n1");
+  REQUIRE(first.request<int>(first.cluster().name("order", "shop"), caf::put_atom_v, 1));
+  auto& host = cluster.host_of("order");
+  const auto order = host.cluster().name("order", "shop");
+  REQUIRE(host.request<int>(order, caf::put_atom_v, 1));
+  cluster.node("v1").crash();
+  host.spawn([&host, order](caf::event_based_actor* self) {
+    const paxtor::trace_scope traced{trace_context{parent()}};
+    host.cluster()
+      .request_once(self, order, 60s, inc_atom::value, 5)
+      .then([](int) {}, [](const caf::error&) {});
+  });
+  REQUIRE(eventually([] {
+    const std::lock_guard guard{seen_mutex};
+    return seen.contains("call");
+  }));
+  host.crash();
+  CHECK(await_spans(1).front().error.find("before it knew") != std::string::npos);
+}
+
 } // namespace http_trace_test

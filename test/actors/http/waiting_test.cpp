@@ -26,10 +26,13 @@ namespace {
 
 /// The second run of a call is that of its waiting try.
 std::atomic<int> said_not_yet = 0;
+/// While it is set, a handler that says "not yet" does not return.
+std::atomic<bool> holds_handlers = false;
 
 caf::behavior queue(paxtor::durable<std::vector<int>>* self) {
   const auto not_yet = [self] {
     ++said_not_yet;
+    (void)eventually([] { return !holds_handlers; });
     return self->not_yet();
   };
   self->on_alarm([](paxtor::wall_time) {});
@@ -94,6 +97,7 @@ struct queues {
                         {"size", json_call<int(caf::ok_atom, int)>}};
           paxtor::add_durable_type(config, "queue", queue, type);
         }}) {
+    holds_handlers = false;
     REQUIRE(post("q/size", "0").status == 200);
   }
 
@@ -123,6 +127,14 @@ struct queues {
     await_waiters(1, [&] {
       REQUIRE(open.emplace_back(port()).say(post_bytes("queue/" + call, body, headers)));
     });
+    return open.back();
+  }
+  /// Returns during the first run of the handler, which lasts until `holds_handlers` is cleared.
+  line& begin_held_poll(const std::string& key) {
+    const int before = said_not_yet;
+    holds_handlers = true;
+    REQUIRE(open.emplace_back(port()).say(post_bytes("queue/" + key + "/take?timeout=60s", "")));
+    REQUIRE(eventually([&] { return said_not_yet > before; }));
     return open.back();
   }
   template <class... Args>
@@ -233,6 +245,18 @@ TEST_CASE_FIXTURE(queues, "C21: a poller that has gone takes no job") {
   CHECK(post("q/size", "0").json()["reply"] == 1);
 }
 
+TEST_CASE_FIXTURE(queues, "C21: a pipelined request does not end the wait before it") {
+  auto& client = begin_held_poll("q");
+  // So unread bytes are in the socket when the node begins to watch for a hang-up.
+  REQUIRE(client.say(post_bytes("queue/q/size", "0")));
+  const int before = said_not_yet;
+  holds_handlers = false;
+  REQUIRE(eventually([&] { return said_not_yet > before; }));
+  put(7);
+  CHECK(next_answer(client).json()["reply"] == 7);
+  CHECK(next_answer(client).json()["reply"] == 0);
+}
+
 TEST_CASE_FIXTURE(queues, "C21: a poller whose node has crashed takes no job") {
   auto& host = cluster.host_of("q");
   node = &cluster.node(host.name() == "n1" ? "n2" : "n1");
@@ -263,6 +287,22 @@ TEST_CASE_FIXTURE(queues, "C21: waiters come through a move or a crash, and keep
   CHECK(next_answer(keyless).json()["reply"] == 1);
   CHECK(once.get() == 2);
   CHECK(next_answer(keyed).json()["reply"] == 3);
+}
+
+TEST_CASE_FIXTURE(queues, "C21: after a move, a waiter on the new host overtakes no older one") {
+  auto& old_host = cluster.host_of("q");
+  auto& remote = poll();
+  // A call's age loses its time on the link, so the two must differ by more than that.
+  REQUIRE(post("q/size?timeout=1s", "1").status != 200);
+  node = &cluster.node(old_host.name() == "n1" ? "n2" : "n1");
+  auto& local = poll();
+  const int before = said_not_yet;
+  old_host.drain();
+  REQUIRE(eventually([&] { return said_not_yet >= before + 2; }));
+  put(1);
+  put(2);
+  CHECK(next_answer(remote).json()["reply"] == 1);
+  CHECK(next_answer(local).json()["reply"] == 2);
 }
 
 TEST_CASE_FIXTURE(queues, "C21: a timeout after a crash still says not_done") {
@@ -354,6 +394,22 @@ TEST_CASE_FIXTURE(queues, "C21: a node that stops ends the waits of its clients"
   const auto ended = next_answer(client);
   CHECK(ended.status == 412);
   CHECK(ended.header("Connection") == "close");
+}
+
+TEST_CASE_FIXTURE(queues, "C21: a node that stops also ends a wait that begins during the stop") {
+  node = &cluster.node(cluster.host_of("q").name() == "n1" ? "n2" : "n1");
+  // So both keys run on the other host.
+  node->drain();
+  auto& early = poll();
+  auto& late = begin_held_poll("r");
+  auto status_of_early = std::async(std::launch::async, [&] {
+    const int status = next_answer(early).status;
+    holds_handlers = false;
+    return status;
+  });
+  node->stop();
+  CHECK(status_of_early.get() == 412);
+  CHECK(next_answer(late).status == 412);
 }
 
 } // namespace http_waiting_test
