@@ -133,7 +133,7 @@ int run_certs_issue(const certs_args& args) {
   authority.issue(holders, std::chrono::days{args.days});
   print_holders(authority, args, names);
   return finish_certs(args, "Copy the folder to where it is used, and give its paxtor.json to "
-                            "--config or PAXTOR_CONFIG.\nYour own program ignores that file: "
+                            "--config or PAXTOR_CONFIG. Your own program ignores that file: "
                             "set PAXTOR_TLS_CERTIFICATE, PAXTOR_TLS_KEY and PAXTOR_TLS_CA.");
 }
 

@@ -93,6 +93,7 @@ class Case(unittest.TestCase):
     def ok(self, arguments: str) -> str:
         result = self.paxtor(arguments)
         self.assertEqual(result.returncode, 0, f"{arguments}: {result.stderr}")
+        self.assertNotIn(r"\x0a", result.stdout)
         return result.stdout
 
     def fails(self, arguments: str, status: int, text: str) -> None:
