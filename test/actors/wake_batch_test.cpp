@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "net/caf/remoting/modules.hpp"
+#include "net/caf/runtime/version.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace wake_batch_test {
@@ -20,15 +21,20 @@ using paxtor::net::wake_batch;
 namespace {
 
 struct four_workers : caf::actor_system_config {
-  four_workers() {
+  explicit four_workers(bool sleep_long) {
     paxtor::load(*this);
     paxtor::net::set_workers(*this, 4);
+    if (!sleep_long)
+      return;
+    const std::string group =
+      paxtor::net::caf_version < 10000 ? "work-stealing." : "caf.work-stealing.";
+    set(group + "relaxed-sleep-duration", caf::timespan{1h});
   }
 };
 
 /// An actor that gets `true` blocks its worker until `blocked` has reached `blocks_until`.
 struct woken_actors {
-  woken_actors() {
+  explicit woken_actors(bool sleep_long = false) : config(sleep_long) {
     while (actors.size() < 2 * wake_batch::max_actors + 1)
       actors.push_back(
         system.spawn([this] { return caf::behavior{[this](bool blocks) { run(blocks); }}; }));
@@ -85,6 +91,13 @@ TEST_CASE_FIXTURE(woken_actors, "wake_batch: handlers that block still run in pa
   }
   CHECK(wake(4, true) == 4);
   await_shared_worker();
+}
+
+TEST_CASE("wake_batch: if idle workers sleep for long, no actor waits behind another") {
+  woken_actors sleepy{true};
+  for (int round = 0; round < 200; ++round)
+    (void)sleepy.wake(4);
+  CHECK(sleepy.wake(4, true) == 4);
 }
 
 } // namespace wake_batch_test

@@ -4,10 +4,15 @@
 #include <array>
 #include <atomic>
 #include <span>
+#include <string>
 
 #include <caf/actor_system.hpp>
+#include <caf/actor_system_config.hpp>
+#include <caf/defaults.hpp>
 #include <caf/ref_counted.hpp>
 #include <caf/resumable.hpp>
+
+#include "net/caf/runtime/version.hpp"
 
 namespace paxtor::net {
 
@@ -34,6 +39,16 @@ void give_to(executor& worker, caf::resumable* job) {
 #else
   worker.delay(job);
 #endif
+}
+
+/// False if the program lets idle workers look for work less often than CAF does by default.
+bool idle_workers_look_often(const caf::actor_system_config& config) {
+  namespace usual = caf::defaults::work_stealing;
+  const std::string group = caf_version < 10000 ? "work-stealing." : "caf.work-stealing.";
+  return get_or(config, group + "relaxed-sleep-duration", usual::relaxed_sleep_duration)
+           <= usual::relaxed_sleep_duration
+         && get_or(config, group + "relaxed-steal-interval", usual::relaxed_steal_interval)
+              <= usual::relaxed_steal_interval;
 }
 
 } // namespace
@@ -130,7 +145,9 @@ private:
 };
 
 wake_batch::wake_batch(caf::actor_system& sys)
-    : parking_unit(&sys), system_(&sys), pace_(std::make_shared<pace>()) {}
+    : parking_unit(&sys),
+      system_(&sys),
+      pace_(idle_workers_look_often(sys.config()) ? std::make_shared<pace>() : nullptr) {}
 
 void wake_batch::add(caf::resumable* actor) {
   woken_.push_back(actor);
@@ -140,7 +157,7 @@ void wake_batch::add(caf::resumable* actor) {
 
 void wake_batch::release() {
   // Among slow actors, one is still timed, so that they can show that they are quick again.
-  const auto shared = woken_.size() < 2 ? 0 : pace_->is_quick() ? woken_.size() : 1;
+  const auto shared = woken_.size() < 2 || !pace_ ? 0 : pace_->is_quick() ? woken_.size() : 1;
   const std::span all{woken_};
   if (shared > 0) // NOLINTNEXTLINE(*-owning-memory): the scheduler takes its one reference.
     give_to_next_worker(*system_, new shared_run{*system_, pace_, all.first(shared)});

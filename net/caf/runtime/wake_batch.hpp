@@ -20,7 +20,8 @@ namespace paxtor::net {
 /// Pass this as the context of `enqueue`, and call `release` after the last message. Messages reach
 /// their mailboxes at once, and so keep their order. The actors share a worker only while those of
 /// earlier batches have been quick. If one is slow all the same, the next worker that looks for work
-/// hands the rest to the others. An idle one looks every 10 ms.
+/// hands the rest to the others. An idle one looks every 10 ms. If the program has made that
+/// longer, actors never share a worker.
 ///
 /// Only one thread at a time may use it.
 class wake_batch final : public parking_unit {
@@ -59,6 +60,7 @@ private:
   void add(caf::resumable* actor);
 
   caf::actor_system* system_;
+  /// Null: actors never share a worker.
   std::shared_ptr<pace> pace_;
   /// It holds a reference to each.
   std::vector<caf::resumable*> woken_;
