@@ -31,7 +31,7 @@ inline nlohmann::json attribute(const char* key, const char* type, const nlohman
 }
 
 /// OTLP/JSON has ids in hex, enums as numbers, and 64-bit integers as strings.
-inline nlohmann::json encode_span(const paxtor::span& span) {
+inline nlohmann::json encode_span(const paxtor::trace_span& span) {
   constexpr int internal = 1;
   constexpr int server = 2;
   constexpr int consumer = 5;
@@ -70,7 +70,8 @@ inline nlohmann::json encode_span(const paxtor::span& span) {
 }
 
 /// One `ExportTraceServiceRequest`, on one line. Each host is an instance of `service`.
-inline std::string encode_request(const std::string& service, std::span<const paxtor::span> spans) {
+inline std::string encode_request(const std::string& service,
+                                  std::span<const paxtor::trace_span> spans) {
   std::map<std::string, nlohmann::json> spans_of_host;
   for (const auto& span : spans)
     spans_of_host[span.node].push_back(encode_span(span));
@@ -122,7 +123,7 @@ public:
   exporter& operator=(exporter&&) = delete;
 
   /// Any thread may call it. It never waits for the sender.
-  void add(const paxtor::span& span) {
+  void add(const paxtor::trace_span& span) {
     const std::lock_guard guard{mutex_};
     if (queue_.size() < max_queued)
       queue_.push_back(span);
@@ -151,7 +152,7 @@ private:
   }
 
   /// Returns the sender's error, if any. It gives up then, so that an exit waits for one timeout.
-  std::string send_all(std::span<const paxtor::span> spans) {
+  std::string send_all(std::span<const paxtor::trace_span> spans) {
     try {
       while (!spans.empty()) {
         const auto count = std::min(spans.size(), batch_size);
@@ -169,7 +170,7 @@ private:
   sender send_;
   std::mutex mutex_;
   std::condition_variable wake_;
-  std::vector<paxtor::span> queue_;
+  std::vector<paxtor::trace_span> queue_;
   bool is_stopping_ = false;
   std::atomic<std::size_t> dropped_ = 0;
   /// It is the last member, because it uses the others from its start.

@@ -25,7 +25,7 @@ otlp::sender to_collector(const std::string& url) {
   };
 }
 
-paxtor::span payment() {
+paxtor::trace_span payment() {
   const std::chrono::system_clock::time_point start{1'700'000'000s};
   return {.context =
             paxtor::trace_context{"00-000102030405060708090a0b0c0d0e0f-00000000000000b2-01"},

@@ -48,7 +48,7 @@ struct config : caf::actor_system_config {
     shop::add_shop(*this, {pay, pay});
     if (const char* file = std::getenv("SPANS_FILE")) {
       const auto spans = std::make_shared<otlp::exporter>("ticket_shop", otlp::to_file(file));
-      paxtor::on_span(*this, [spans](const paxtor::span& span) { spans->add(span); });
+      paxtor::on_span(*this, [spans](const paxtor::trace_span& span) { spans->add(span); });
       // It runs after the drain. Without it, SIGTERM would skip the exporter's destructor.
       (void)std::signal(SIGTERM, [](int) { ::sem_post(&stopped); });
     }

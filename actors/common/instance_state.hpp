@@ -94,7 +94,7 @@ private:
   std::uint64_t left_out_ = 0;
 };
 
-using span_handler = std::function<void(const span&)>;
+using span_handler = std::function<void(const trace_span&)>;
 
 /// What the constructor of a durable instance gets from its host.
 struct durable_start {
@@ -173,20 +173,13 @@ public:
   void set_awaits_replies(bool awaits) { awaits_replies_.store(awaits, std::memory_order_relaxed); }
   [[nodiscard]] bool awaits_replies() const { return awaits_replies_; }
   /// R22: a job is about to begin. False: it must not, because the host has accepted a move.
-  [[nodiscard]] bool begin_job() {
-    return !pauses_jobs_ && change_jobs(job_state::none, job_state::running);
-  }
+  [[nodiscard]] bool begin_job() { return change_jobs(job_state::none, job_state::running); }
   /// No job runs or waits for a thread, and the instance keeps no result of one.
   void end_jobs() { (void)change_jobs(job_state::running, job_state::none); }
   [[nodiscard]] bool runs_jobs() const { return jobs_ == job_state::running; }
   /// For the host: no job begins until `allow_jobs`. False: one runs.
   [[nodiscard]] bool bar_jobs() { return change_jobs(job_state::none, job_state::barred); }
-  /// The same, but those that run go on.
-  void pause_jobs() { pauses_jobs_ = true; }
-  void allow_jobs() {
-    pauses_jobs_ = false;
-    (void)change_jobs(job_state::barred, job_state::none);
-  }
+  void allow_jobs() { (void)change_jobs(job_state::barred, job_state::none); }
   /// Messages that have reached its handlers. Only the instance counts them.
   void count_handled() { handled_.add(); }
   [[nodiscard]] std::uint64_t handled() const { return handled_.value(); }
@@ -276,7 +269,6 @@ private:
   std::atomic<bool> is_reason_revealed_ = false;
   std::atomic<bool> awaits_replies_ = false;
   std::atomic<job_state> jobs_ = job_state::none;
-  std::atomic<bool> pauses_jobs_ = false;
   std::atomic<bool> retires_ = false;
   std::atomic<bool> had_work_ = false;
   std::atomic<bool> ended_ = false;

@@ -40,9 +40,9 @@ struct release_policies {
   bool passivation_ends_await = true;
   /// The automatic rebalance moves singletons to this host only if the leader can dial it.
   bool moves_need_probe = true;
-  /// An automatic move does not wait for jobs, waits only briefly for replies, and sets `reason()`
-  /// with the exit message. Otherwise it waits as a drain does before it is declined, and sets the
-  /// reason at once. An instance that has read that reason moves at any cost.
+  /// An automatic move is declined for a job or a child's lock, waits only briefly for replies, and
+  /// sets `reason()` with the exit message. Otherwise it waits for replies as a drain does, and sets
+  /// the reason at once. An instance that has read that reason, or runs a job, moves at any cost.
   bool offers_are_brief = true;
   /// A host that drains hands over everything when its lease runs short, without a successor.
   bool drain_watches_lease = true;

@@ -10,7 +10,7 @@
 
 namespace paxtor::actors {
 
-std::optional<span> span_sink::begin(const trace_context& parent, span_kind kind) {
+std::optional<trace_span> span_sink::begin(const trace_context& parent, span_kind kind) {
   if (!parent.is_sampled())
     return std::nullopt;
   thread_local std::mt19937_64 random = [] {
@@ -23,10 +23,11 @@ std::optional<span> span_sink::begin(const trace_context& parent, span_kind kind
   const auto id = std::uniform_int_distribution<std::uint64_t>{1}(random);
   text.replace(text.rfind('-') - parent_id.size(), parent_id.size(),
                session::sixteen_hex_digits(id));
-  return span{.context = trace_context{text}, .parent_span_id = std::move(parent_id), .kind = kind};
+  return trace_span{
+    .context = trace_context{text}, .parent_span_id = std::move(parent_id), .kind = kind};
 }
 
-void span_sink::finish(span ended) const {
+void span_sink::finish(trace_span ended) const {
   ended.type = type;
   ended.key = key;
   ended.node = node;

@@ -21,9 +21,9 @@ struct span_sink {
   using clock = std::chrono::steady_clock;
 
   /// The span of a run in `parent`, with a new id. None: the trace is not sampled.
-  [[nodiscard]] static std::optional<span> begin(const trace_context& parent, span_kind kind);
+  [[nodiscard]] static std::optional<trace_span> begin(const trace_context& parent, span_kind kind);
   /// `ended` has its four times, and ends now.
-  void finish(span ended) const;
+  void finish(trace_span ended) const;
 
   std::shared_ptr<const span_handler> handler;
   std::string type;
@@ -65,7 +65,7 @@ public:
   }
   /// These two are about the latest `run`, until `end_turn`. Null: it has no span.
   [[nodiscard]] const trace_context& of_turn() const { return of_turn_; }
-  [[nodiscard]] span* span_of_turn() { return has_span_ ? &open_.back().content : nullptr; }
+  [[nodiscard]] trace_span* span_of_turn() { return has_span_ ? &open_.back().content : nullptr; }
   void drop_span_of_turn();
 
   [[nodiscard]] bool has_open_spans() const { return !open_.empty(); }
@@ -76,7 +76,7 @@ public:
 
 private:
   struct open_span {
-    span content;
+    trace_span content;
     /// When its handler has begun, and then when it has ended.
     clock::time_point since;
     std::optional<std::uint64_t> save{};

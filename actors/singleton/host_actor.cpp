@@ -116,7 +116,8 @@ caf::behavior host_actor::make_behavior() {
     },
     [this](const registry::hand_over& order) {
       const auto known = instances_.find(host_.instance_of(order.name, order.grant));
-      const bool may_decline = order.offer.valid() && known != instances_.end();
+      const bool may_decline = order.offer.valid() && known != instances_.end()
+                               && (policies_.offers_are_brief || !known->second.state->runs_jobs());
       host_.on_hand_over(boot_now(), order, may_decline ? cost_of_move(known->second) : "");
       flush();
     },
@@ -513,7 +514,9 @@ void host_actor::carry_out(const session::host_output::declined& output) {
     known->second.own_messages_until.reset();
     known->second.work = 0;
     // An instance that has seen its reason may have ended its work for good, so it must not stay.
-    if (!policies_.offers_are_brief && !known->second.state->take_back_reason())
+    // One with a job moves as in a drain, which waits for that job.
+    auto& state = *known->second.state;
+    if (!policies_.offers_are_brief && (state.runs_jobs() || !state.take_back_reason()))
       return host_.on_hand_over(boot_now(), {output.name, output.grant, stop_reason::move}, {});
     log_.info("a move of the automatic rebalance is called off",
               {{"name", output.name.text()}, {"why", output.reason}});

@@ -98,9 +98,12 @@ bool holds_lock(const lock_holders& holders, const caf::abstract_actor& actor) {
 } // namespace
 
 std::string host_actor::cost_of_move(const instance& running) const {
-  if (running.state->runs_jobs() && policies_.offers_are_brief)
+  if (running.state->runs_jobs())
     return job_runs_text;
-  const bool holds = lock_holders_ && holds_lock(*lock_holders_, *running.actor->get());
+  const bool holds =
+    lock_holders_
+    && (policies_.offers_are_brief ? holds_lock(*lock_holders_, *running.actor->get())
+                                   : lock_holders_->contains(running.actor->id()));
   return holds ? "it or one of its children holds a lock" : "";
 }
 
@@ -142,8 +145,6 @@ void host_actor::carry_out(const session::host_output::check_requests& output) {
   if (host_.is_offered(output.instance) && !is_exiting) {
     if (const auto cost = cost_of_move(running); !cost.empty())
       return host_.on_cost(boot_now(), output.instance, cost);
-    if (!policies_.offers_are_brief)
-      running.state->pause_jobs();
   }
   if (!running.own_messages_until)
     running.own_messages_until = boot_now() + own_messages_patience_;

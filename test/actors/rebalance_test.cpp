@@ -177,24 +177,40 @@ TEST_CASE("R22: up to 0.8, an instance that has read its reason moves, and anoth
   CHECK(old.comes_to_move());
 }
 
-TEST_CASE("R22: up to 0.8, a move waits for a job or a reply") {
+TEST_CASE("R22: up to 0.8, neither a long job nor the lock of a child keeps an instance") {
+  scale_out old{"", 4s};
+  const gate slow;
+  caf::actor child;
+  SUBCASE("a job") {
+    tell(old.handle, [&](self_ptr self) {
+      dynamic_cast<paxtor::durable<int>&>(*self).run_job("step", message_for(slow.wait()));
+    });
+    slow.await_arrival();
+  }
+  SUBCASE("the lock of a child") {
+    std::atomic<bool> is_held = false;
+    child = child_of(old.handle);
+    tell(child, [&](self_ptr self) {
+      old.voter.api.lock(self, "door").then([&](const paxtor::grant&) { is_held = true; });
+    });
+    REQUIRE(eventually([&] { return is_held.load(); }));
+  }
+  old.add_host();
+  CHECK(old.comes_to_move());
+  slow.open();
+}
+
+TEST_CASE("R22: up to 0.8, a move waits for a reply") {
   scale_out old{"", 10min};
   const gate slow;
   const auto runs = std::make_shared<std::atomic<int>>();
   const step work = [runs, held = slow.wait()](self_ptr self) { ++*runs, held(self); };
-  SUBCASE("a job") {
-    tell(old.handle, [&](self_ptr self) {
-      dynamic_cast<paxtor::durable<int>&>(*self).run_job("step", message_for(work));
-    });
-  }
-  SUBCASE("a reply") {
-    tell(old.handle, [&](self_ptr self) {
-      self
-        ->request(self->spawn<caf::detached + caf::hidden>(puppet), caf::infinite, caf::get_atom_v,
-                  message_for(work))
-        .then([](bool) {});
-    });
-  }
+  tell(old.handle, [&](self_ptr self) {
+    self
+      ->request(self->spawn<caf::detached + caf::hidden>(puppet), caf::infinite, caf::get_atom_v,
+                message_for(work))
+      .then([](bool) {});
+  });
   slow.await_arrival();
   old.add_host();
   const caf::scoped_actor self{*old.voter.sys};

@@ -184,7 +184,7 @@ void durable_actor::quit(caf::error reason) {
   core_->quit(std::move(reason));
 }
 
-void on_span(caf::actor_system_config& cfg, std::function<void(const span&)> handler) {
+void on_span(caf::actor_system_config& cfg, std::function<void(const trace_span&)> handler) {
   net::add_type_fact(
     cfg, {}, handler ? std::make_shared<const actors::span_handler>(std::move(handler)) : nullptr);
 }

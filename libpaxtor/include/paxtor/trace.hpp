@@ -63,7 +63,7 @@ private:
 enum class span_kind : std::uint8_t { request, durable_message, job, answer };
 
 /// One run of a durable singleton's handler, or of a job, in a sampled trace.
-struct span {
+struct trace_span {
   /// It has this span's own id.
   trace_context context{};
   std::string parent_span_id{};
@@ -92,6 +92,6 @@ struct span {
 /// Lets this program's durable singletons make spans. Call it before `join`. `handler` gets each
 /// span when its changes are saved, on the thread of its actor or job. So it must be thread-safe,
 /// and must not block. If it throws, that span is lost.
-void on_span(caf::actor_system_config& cfg, std::function<void(const span&)> handler);
+void on_span(caf::actor_system_config& cfg, std::function<void(const trace_span&)> handler);
 
 } // namespace paxtor

@@ -33,7 +33,7 @@ std::string parent(const std::string& span_id = "00f067aa0ba902b7", const char* 
 std::mutex seen_mutex;
 /// The trace that each step has had last.
 std::map<std::string, trace_context> seen;
-std::vector<paxtor::span> spans;
+std::vector<paxtor::trace_span> spans;
 std::atomic<bool> job_fails = false;
 
 void note(const std::string& step) {
@@ -102,7 +102,7 @@ struct shops {
           if (options.name == "v1")
             return;
           if (wants_spans)
-            paxtor::on_span(config, [](const paxtor::span& ended) {
+            paxtor::on_span(config, [](const paxtor::trace_span& ended) {
               const std::lock_guard guard{seen_mutex};
               spans.push_back(ended);
             });
@@ -133,8 +133,8 @@ struct shops {
     const std::lock_guard guard{seen_mutex};
     return seen.at(step);
   }
-  [[nodiscard]] static std::vector<paxtor::span> await_spans(std::size_t count) {
-    std::vector<paxtor::span> all;
+  [[nodiscard]] static std::vector<paxtor::trace_span> await_spans(std::size_t count) {
+    std::vector<paxtor::trace_span> all;
     CHECK(eventually([&] {
       const std::lock_guard guard{seen_mutex};
       all = spans;
@@ -203,7 +203,7 @@ TEST_CASE_FIXTURE(shops, "trace: each run of a sampled one has a span below its 
   await_purchase();
   const auto all = await_spans(5);
   const auto span_of = [&](const std::string& step) {
-    const auto found = std::ranges::find(all, trace_of(step), &paxtor::span::context);
+    const auto found = std::ranges::find(all, trace_of(step), &paxtor::trace_span::context);
     REQUIRE(found != all.end());
     CHECK(found->context.trace_id() == trace_id);
     CHECK(found->error.empty());
