@@ -108,6 +108,10 @@ public:
   void count_error() { own_shard().errors.add(); }
   void count_refused_message() { refused_messages_.add(); }
   void count_save(std::uint64_t bytes);
+  /// A call begins (1) or ends (-1) its wait for a change.
+  void count_waiting_call(int change) {
+    waiting_calls_.fetch_add(change, std::memory_order_relaxed);
+  }
   /// Both are times of day.
   void count_alarm(std::uint64_t due_ms, std::uint64_t now_ms);
   /// True for the first caller only: one instance of a type looks for a catch-all handler.
@@ -142,6 +146,7 @@ public:
   [[nodiscard]] std::uint64_t running() const {
     return static_cast<std::uint64_t>(running_.value());
   }
+  [[nodiscard]] std::int64_t waiting_calls() const { return waiting_calls_; }
 
 private:
   struct shared_times {
@@ -170,6 +175,7 @@ private:
   const bool durable_;
   const std::chrono::milliseconds slow_after_;
   std::atomic<bool> is_probed_ = false;
+  std::atomic<std::int64_t> waiting_calls_ = 0;
   net::shared_counter refused_messages_;
   net::counter plain_requests_;
   net::counter starts_;

@@ -110,6 +110,8 @@ public:
   void count_failure(std::string text);
   /// The same for a one-way message of this instance that its receiver has refused.
   void count_refused_message(std::string text);
+  /// For `paxtor why`, with this thread's trace.
+  void note_failed_handler(std::string text);
   [[nodiscard]] bool has_level(std::uint64_t level) const { return *level_ >= level; }
   void warn(const std::string& text, const std::string& why) const;
 

@@ -337,13 +337,17 @@ caf::error durable_core::error_of(const turn_failure& failure) const {
 
 void durable_core::count_failure(std::string text) {
   meter_->count_error();
-  if (const auto trace = current_trace())
-    text += " (trace " + trace.trace_id() + ")";
-  instance_->note_failed_handler(std::move(text), wall_time{std::chrono::milliseconds{now_ms()}});
+  note_failed_handler(std::move(text));
 }
 
 void durable_core::count_refused_message(std::string text) {
   meter_->count_refused_message();
+  note_failed_handler(std::move(text));
+}
+
+void durable_core::note_failed_handler(std::string text) {
+  if (const auto trace = current_trace())
+    text += " (trace " + trace.trace_id() + ")";
   instance_->note_failed_handler(std::move(text), wall_time{std::chrono::milliseconds{now_ms()}});
 }
 

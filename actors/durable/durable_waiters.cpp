@@ -23,7 +23,10 @@ public:
         promise_(core.self_->make_response_promise()),
         shape_(shape),
         run_(std::move(run)),
-        since_(core.terms_.notes->waits_since) {}
+        since_(core.terms_.notes->waits_since) {
+    core_->meter_->count_waiting_call(1);
+  }
+  ~waiting_call() override { core_->meter_->count_waiting_call(-1); }
 
   [[nodiscard]] bool has_left() const override { return net::has_ended(sender_.get()); }
 

@@ -125,6 +125,7 @@ caf::error door::serve_all(const actors::plan& what) {
   options.refuse_calls = [this] { refuses_calls_ = true; };
   options.end_calls = [this] { end_calls(); };
   options.end_waits = [this] {
+    ends_waits_ = true;
     if (caller_)
       caller_->end_waits();
   };
@@ -222,6 +223,8 @@ void door::call(request what, const responder& client) {
   if (!caller_) {
     std::lock_guard guard{mutex_};
     caller_.emplace(client.loop(), cluster{node_}, max_calls_);
+    if (ends_waits_)
+      caller_->end_waits();
   }
   caller_->call(wanted.take(), send, [this, client](actors::json_caller::call_id id) {
     // Otherwise a poller that has gone would still take a job.

@@ -72,6 +72,7 @@ private:
   /// Only for the loop of `server_`.
   std::optional<actors::json_caller> caller_;
   bool refuses_calls_ = false;
+  bool ends_waits_ = false;
   /// Last, so that they end first: they use the others.
   std::unique_ptr<server> server_;
   std::unique_ptr<server> probe_server_;

@@ -206,6 +206,9 @@ void add_type_metrics(page& to, const actors::type_meters& meters) {
       series.gauge.value = static_cast<double>(stall.seconds);
     }
   }
+  to.show("paxtor_type_waiting_calls", "Calls whose handler has said not_yet, and that wait", 0);
+  for (const auto& [type, meter] : meters)
+    to.label("type", type).gauge.value = static_cast<double>(meter->waiting_calls());
   to.count("paxtor_type_starts_total", "Instances started, including restarts", all,
            &type_counts::starts);
   to.count("paxtor_type_passivations_total", "Instances that ended because they idled or retired",

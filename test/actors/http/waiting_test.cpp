@@ -146,6 +146,8 @@ struct queues {
     });
     return reply;
   }
+  /// A call's age loses its time on the link to the host, so ages must differ by more than that.
+  void let_ages_differ() const { REQUIRE(post("q/size?timeout=500ms", "1").status != 200); }
   /// It changes with each save.
   [[nodiscard]] std::uint64_t version() const {
     const caf::scoped_actor self{node->system()};
@@ -172,6 +174,24 @@ TEST_CASE_FIXTURE(queues, "C21: each job goes to one poller, the oldest first") 
   CHECK(next_answer(third).json()["reply"] == 3);
   CHECK(post("q/size", "0").json()["reply"] == 0);
   CHECK(post("q/take", "", "Idempotency-Key: third\r\n").json()["reply"] == 3);
+}
+
+TEST_CASE_FIXTURE(queues, "C21: the host's metrics count the calls that wait") {
+  const auto host_port = http_port(cluster.host_of("q").cluster());
+  const auto has_waiting = [&](int calls) {
+    return eventually([&] {
+      return metric_in(get(host_port, "/metrics").body,
+                       R"(paxtor_type_waiting_calls{type="queue"})")
+             == calls;
+    });
+  };
+  (void)poll();
+  auto& second = poll();
+  CHECK(has_waiting(2));
+  put(1);
+  CHECK(has_waiting(1));
+  ::shutdown(second.fd(), SHUT_WR);
+  CHECK(has_waiting(0));
 }
 
 TEST_CASE_FIXTURE(queues, "C21: a call that must wait longer holds up no later one") {
@@ -269,7 +289,9 @@ TEST_CASE_FIXTURE(queues, "C21: a poller whose node has crashed takes no job") {
 
 TEST_CASE_FIXTURE(queues, "C21: waiters come through a move or a crash, and keep their order") {
   auto& keyless = poll();
+  let_ages_differ();
   auto once = poll_once(caf::get_atom_v);
+  let_ages_differ();
   auto& keyed = poll("q/take?timeout=60s", "", "Idempotency-Key: k\r\n");
   const int before = said_not_yet;
   const auto began = std::chrono::steady_clock::now();
@@ -292,8 +314,7 @@ TEST_CASE_FIXTURE(queues, "C21: waiters come through a move or a crash, and keep
 TEST_CASE_FIXTURE(queues, "C21: after a move, a waiter on the new host overtakes no older one") {
   auto& old_host = cluster.host_of("q");
   auto& remote = poll();
-  // A call's age loses its time on the link, so the two must differ by more than that.
-  REQUIRE(post("q/size?timeout=1s", "1").status != 200);
+  let_ages_differ();
   node = &cluster.node(old_host.name() == "n1" ? "n2" : "n1");
   auto& local = poll();
   const int before = said_not_yet;
