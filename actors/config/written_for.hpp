@@ -41,8 +41,8 @@ struct release_policies {
   /// The automatic rebalance moves singletons to this host only if the leader can dial it.
   bool moves_need_probe = true;
   /// An automatic move is declined for a job or a child's lock, waits only briefly for replies, and
-  /// sets `reason()` with the exit message. Otherwise it waits for replies as a drain does, and sets
-  /// the reason at once. An instance that has read that reason, or runs a job, moves at any cost.
+  /// sets `reason()` with the exit message. Otherwise it waits for replies as a drain does, and
+  /// sets the reason at once. An instance that has read it, or runs a job, moves at any cost.
   bool offers_are_brief = true;
   /// A host that drains hands over everything when its lease runs short, without a successor.
   bool drain_watches_lease = true;

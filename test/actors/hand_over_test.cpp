@@ -360,7 +360,9 @@ TEST_CASE("passivation: it ends an await that never returns, and no slow backlog
 
 TEST_CASE("hand-over: the exit message comes although the voters have stopped first") {
   nodes cluster{3, 20s};
-  auto& host = cluster.add("host");
+  auto options = cluster.client_options("host");
+  options.written_for = "0.9";
+  auto& host = cluster.add(options);
   const gate never;
   std::atomic<int> saves = 0;
   wait_behind(never, host.api.name("waits", "puppet"));

@@ -99,7 +99,7 @@ enum class request_kind : std::uint8_t { plain, once };
                                                  std::chrono::milliseconds time,
                                                  const std::vector<pid_t>& processes);
 
-/// Calls whose handler says "not yet": their "answers" after a change, and the "saves" of their key.
+/// Calls that wait: their "answers" after a change, and the "saves" of their key.
 [[nodiscard]] nlohmann::json bench_waiters(client& node, std::chrono::milliseconds time);
 
 /// Requests that change one row of a singleton of 10 MiB against those that save a small struct.

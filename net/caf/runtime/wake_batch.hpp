@@ -19,8 +19,8 @@ namespace paxtor::net {
 ///
 /// Pass this as the context of `enqueue`, and call `release` after the last message. Messages reach
 /// their mailboxes at once, and so keep their order. The actors share a worker only while those of
-/// earlier batches have been quick. If one is slow all the same, the next worker that looks for work
-/// hands the rest to the others. An idle one looks every 10 ms. If the program has made that
+/// earlier batches have been quick. If one is slow all the same, the next worker that looks for
+/// work hands the rest to the others. An idle one looks every 10 ms. If the program has made that
 /// longer, actors never share a worker.
 ///
 /// Only one thread at a time may use it.
