@@ -62,7 +62,7 @@ TEST_CASE("guardian options: what is awaited must be open descriptors, and few")
   auto api = paxtor::join(sys, options);
   REQUIRE(api);
   // The only voter: nobody is left to be told of its end.
-  CHECK(api->counters()["guardian"]["on"] == false);
+  CHECK(api->counters()["guardian"].value("voters", 0) == 0);
   api->leave();
   ::close(spare);
   const auto closed = paxtor::join(sys, options);

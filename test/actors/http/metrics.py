@@ -15,7 +15,8 @@ from prometheus_client.parser import text_string_to_metric_families
 
 UNITS = ("seconds", "bytes", "total", "slots")
 COUNTS = re.compile(r"paxtor_(is_leader|links|voter_linked|unsent_bytes|slots_in_flight|watchdog_guarded|"
-                    r"singletons_running|type_running|certificate_renewal_refused|token_floor_needed|cluster_\w+)")
+                    r"singletons_running|type_running|type_waiting_calls|certificate_renewal_refused|token_floor_needed|"
+                    r"cluster_\w+)")
 
 
 def families(text):
