@@ -57,6 +57,8 @@ PAXTOR_UNSEEN void return_late() {
 
 /// The actor that ends in this thread, while it does.
 thread_local void* ending = nullptr;
+/// The actor that runs in this thread.
+thread_local void* running = nullptr;
 
 /// Before anything is done with what an ending actor left unread (a question goes to its asker).
 PAXTOR_UNSEEN void acquire_unread() {
@@ -106,7 +108,10 @@ int resume(void* self, void* unit, std::size_t most) __asm__(PAXTOR_RESUME);
 PAXTOR_UNSEEN int resume(void* self, void* unit, std::size_t most) {
   static auto* const go_on = next(&resume, PAXTOR_RESUME);
   __tsan_acquire(self);
+  auto* const outer = running;
+  running = self;
   const auto result = go_on(self, unit, most);
+  running = outer;
   return_late();
   __tsan_release(self);
   return result;
@@ -118,7 +123,10 @@ int resume_base(std::byte* base, void* unit, std::size_t most) __asm__(PAXTOR_RE
 PAXTOR_UNSEEN int resume_base(std::byte* base, void* unit, std::size_t most) {
   static auto* const go_on = next(&resume_base, PAXTOR_RESUME_BASE);
   __tsan_acquire(base - 160);
+  auto* const outer = running;
+  running = base - 160;
   const auto result = go_on(base, unit, most);
+  running = outer;
   return_late();
   __tsan_release(base - 160);
   return result;
@@ -157,6 +165,9 @@ PAXTOR_UNSEEN void request_deletion(void* self, bool counted) {
   acquire_unread();
   __tsan_acquire(self); // A mailbox drops the messages of a closed stream, while its actor lives.
   go_on(self, counted);
+  // A mark of net::put_mark acts when it is deleted, which is after `consume`.
+  if (running != nullptr)
+    __tsan_release(running);
 }
 
 // caf::scheduled_actor::consume(mailbox_element&)
