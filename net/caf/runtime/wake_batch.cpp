@@ -145,9 +145,7 @@ private:
 };
 
 wake_batch::wake_batch(caf::actor_system& sys)
-    : parking_unit(&sys),
-      system_(&sys),
-      pace_(idle_workers_look_often(sys.config()) ? std::make_shared<pace>() : nullptr) {}
+    : parking_unit(&sys), system_(&sys), pace_(std::make_shared<pace>()) {}
 
 void wake_batch::add(caf::resumable* actor) {
   woken_.push_back(actor);
@@ -156,8 +154,13 @@ void wake_batch::add(caf::resumable* actor) {
 }
 
 void wake_batch::release() {
+  // Not in the constructor, because a broker is made with the program's options hidden.
+  if (!may_share_ && woken_.size() > 1)
+    may_share_ = idle_workers_look_often(system_->config());
   // Among slow actors, one is still timed, so that they can show that they are quick again.
-  const auto shared = woken_.size() < 2 || !pace_ ? 0 : pace_->is_quick() ? woken_.size() : 1;
+  const auto shared = woken_.size() < 2 || may_share_ != true ? 0
+                      : pace_->is_quick()                     ? woken_.size()
+                                                              : 1;
   const std::span all{woken_};
   if (shared > 0) // NOLINTNEXTLINE(*-owning-memory): the scheduler takes its one reference.
     give_to_next_worker(*system_, new shared_run{*system_, pace_, all.first(shared)});

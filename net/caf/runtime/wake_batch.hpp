@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include <caf/fwd.hpp>
@@ -60,7 +61,7 @@ private:
   void add(caf::resumable* actor);
 
   caf::actor_system* system_;
-  /// Null: actors never share a worker.
+  std::optional<bool> may_share_;
   std::shared_ptr<pace> pace_;
   /// It holds a reference to each.
   std::vector<caf::resumable*> woken_;
