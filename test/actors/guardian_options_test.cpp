@@ -59,10 +59,11 @@ TEST_CASE("guardian options: what is awaited must be open descriptors, and few")
   options.log_level = "off";
   const auto spare = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
   options.guardian_awaits = {spare};
+  options.guardian_program = "/no/such/guardian"; // Otherwise it would find an installed one.
   auto api = paxtor::join(sys, options);
   REQUIRE(api);
   // The only voter: nobody is left to be told of its end.
-  CHECK(api->counters()["guardian"].value("voters", 0) == 0);
+  CHECK(api->counters()["guardian"]["on"] == false);
   api->leave();
   ::close(spare);
   const auto closed = paxtor::join(sys, options);
