@@ -97,18 +97,28 @@ TEST_CASE("world: runs do what they are for") {
   CHECK(all.messages_lost > 100);
 }
 
-TEST_CASE("world: runs with saved state do what they are for") {
+namespace {
+
+/// No run may have a finding.
+stats counts_of_runs_with(const std::string& feature, std::uint64_t seeds) {
   install_check_handler();
   run_options options;
   options.steps = 10'000;
-  options.differs.set = {{"state", "1"}};
+  options.differs.set = {{feature, "1"}};
   stats all;
-  for (options.seed = 1; options.seed <= 40; ++options.seed) {
+  for (options.seed = 1; options.seed <= seeds; ++options.seed) {
     const auto result = run(options);
     INFO("seed ", options.seed, ": ", explain(result, "paxtor-sim"));
     CHECK(!result.found);
     add(all, result.counts);
   }
+  return all;
+}
+
+} // namespace
+
+TEST_CASE("world: runs with saved state do what they are for") {
+  const auto all = counts_of_runs_with("state", 40);
   CHECK(all.saves_checked > 500);
   CHECK(all.saves_refused > 0);
   CHECK(all.states_loaded > 20);
@@ -121,17 +131,7 @@ TEST_CASE("world: runs with saved state do what they are for") {
 }
 
 TEST_CASE("world: readers of the feed meet every kind of change") {
-  install_check_handler();
-  run_options options;
-  options.steps = 10'000;
-  options.differs.set = {{"feed", "1"}};
-  stats all;
-  for (options.seed = 1; options.seed <= 30; ++options.seed) {
-    const auto result = run(options);
-    INFO("seed ", options.seed, ": ", explain(result, "paxtor-sim"));
-    CHECK(!result.found);
-    add(all, result.counts);
-  }
+  const auto all = counts_of_runs_with("feed", 30);
   CHECK(all.feed_moments > 500);
   CHECK(all.feed_pages > all.feed_moments + 200);
   CHECK(all.feed_resets > 50);
@@ -141,17 +141,7 @@ TEST_CASE("world: readers of the feed meet every kind of change") {
 }
 
 TEST_CASE("world: calls that wait come to an end in every way") {
-  install_check_handler();
-  run_options options;
-  options.steps = 10'000;
-  options.differs.set = {{"waits", "1"}};
-  stats all;
-  for (options.seed = 1; options.seed <= 20; ++options.seed) {
-    const auto result = run(options);
-    INFO("seed ", options.seed, ": ", explain(result, "paxtor-sim"));
-    CHECK(!result.found);
-    add(all, result.counts);
-  }
+  const auto all = counts_of_runs_with("waits", 20);
   CHECK(all.waits > 200);
   CHECK(all.waits_woken > 100);
   CHECK(all.waits_ended > 30);
