@@ -157,6 +157,10 @@ TEST_CASE("applier: a snapshot is taken from the registry only at the task's ent
   CHECK_FALSE(log.small_image(task)); // Already past it.
   task.last = log.applied();
   REQUIRE(log.machine().image().size() > applier::small_image_bytes);
+  CHECK(log.small_image(task) == log.machine().snapshot_image()); // Nobody waits for a follower.
+  leader_news news;
+  news.leading = true;
+  log.hear(news);
   CHECK_FALSE(log.small_image(task));
 }
 

@@ -276,9 +276,10 @@ store_condition applier::store_now() const {
 // -- the log --------------------------------------------------------------------------------------
 
 std::optional<blob> applier::small_image(const paxos::snapshot_task& task) const {
-  if (applied() != task.last || (task.base && task.base->image.size() > small_image_bytes))
+  const auto most = leads_ ? small_image_bytes : small_follower_image_bytes;
+  if (applied() != task.last || (task.base && task.base->image.size() > most))
     return std::nullopt;
-  return machine().image_within(small_image_bytes);
+  return machine().image_within(most);
 }
 
 void applier::apply(std::uint64_t most_effort) {

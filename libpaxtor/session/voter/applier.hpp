@@ -54,7 +54,10 @@ struct applier_output {
 class applier {
 public:
   static constexpr std::uint64_t no_limit = std::numeric_limits<std::uint64_t>::max();
+  /// Requests wait while the leader encodes its registry: about a millisecond for this size.
   static constexpr std::size_t small_image_bytes = std::size_t{256} << 10;
+  /// Nobody waits for a follower's learner, unless that voter has to take over.
+  static constexpr std::size_t small_follower_image_bytes = std::size_t{8} << 20;
 
   /// `initial`: the voters that the cluster was formed with. `effect_bytes`: see registrar.
   /// REQUIRES: `check_cell_store` finds nothing, or the snapshot is lost.
@@ -79,7 +82,7 @@ public:
   void snapshot_made(slot upto, blob image) { learner_.snapshot_made(upto, std::move(image)); }
   /// L4: the image for `task`, taken from the own registry. That spares applying the log a second
   /// time (`make_image`), and gives the same bytes (I50). nullopt: the registry is not at the
-  /// task's last entry, or it is so large that requests would wait for more than a millisecond.
+  /// task's last entry, or it is too large.
   [[nodiscard]] std::optional<blob> small_image(const paxos::snapshot_task& task) const;
   /// For a standby, whose part of the log may not tell yet who votes now: these do.
   void ask_of(std::vector<voter_id> voters) { learner_.ask_of(std::move(voters)); }
