@@ -33,8 +33,8 @@ Install the release 1.1.0 (git tag 1.1.0). ${advice}")
     set(text "This Paxtor was built with CAF ${ARGN}, but this project found ${found}. \
 Use CAF ${built_series}, or build Paxtor with CAF ${series}. ${advice}")
   elseif(NOT built_series AND series VERSION_GREATER 1.1)
-    message(WARNING "Paxtor is tested with CAF 0.17.6 and 1.1, but not with the ${found}. Run its tests before you \
-rely on it: see docs/guide/integration.md.")
+    message(WARNING "Paxtor is tested with CAF 0.17.6 and 1.1.0, and by its quick tests with CAF's branch release/1, \
+but not with the ${found}. Run its tests before you rely on it: see docs/guide/integration.md.")
   endif()
   set(${problem} "${text}" PARENT_SCOPE)
 endfunction()
