@@ -235,8 +235,12 @@ std::string join_progress::cause(const std::vector<std::string>& voters,
   const auto lost = std::ranges::count_if(silent, [this](const std::string& name) {
     const auto known = problems_.find(name);
     return known == problems_.end()
-           || !(refusals_.contains(known->second) || net::is_certificate_refusal(known->second));
+           || !(refusals_.contains(known->second) || net::is_certificate_refusal(known->second)
+                || net::is_early_close(known->second));
   });
+  // Too few voters then only seem to belong to the cluster.
+  if (lost == 0 && !enough)
+    return text;
   if (!hindrance_.empty())
     text += "; " + hindrance_;
   else if (static_cast<std::size_t>(lost) * 2 >= voters.size() && !voters_.empty())

@@ -15,6 +15,9 @@ namespace paxtor::net {
 
 namespace {
 
+/// The first bytes of a TLS handshake: the record's type, and the major version.
+constexpr std::string_view tls_hello_start = "\x16\x03";
+
 /// By the kernel, so with the time in the listener's queue.
 std::chrono::milliseconds since_last_bytes(const channel& socket) {
   tcp_info info{};
@@ -181,6 +184,8 @@ auto handshake::hear_caller() -> outcome {
   const auto heard = std::string_view{words_}.substr(0, moved_);
   preamble_ = preamble_in(heard);
   // Wrong already in the first bytes: nobody waits for the rest.
+  if (heard.starts_with(tls_hello_start))
+    return end(where_ + " uses TLS, but this node has no certificate: use TLS on all nodes or none");
   if (preamble_.empty())
     return end(heard.starts_with(any_preamble)
                  ? where_

@@ -145,6 +145,10 @@ bool is_certificate_refusal(std::string_view why) {
          || why.find(self_is_refused) != std::string_view::npos;
 }
 
+bool is_early_close(std::string_view why) {
+  return why.find("it closed the connection") != std::string_view::npos;
+}
+
 tls_io tls_read(SSL* session, void* buffer, std::size_t size, std::size_t& moved,
                 std::string* why) {
   moved = 0;

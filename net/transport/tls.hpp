@@ -62,6 +62,9 @@ enum class tls_step : std::uint8_t { done, want_read, want_write, failed };
 /// Whether `why` quotes a failure in which one side has refused the other's certificate. The other
 /// side runs, then.
 [[nodiscard]] bool is_certificate_refusal(std::string_view why);
+/// Whether `why` says that the other side has accepted the connection and then closed it, as a node
+/// does if only one of the two uses TLS.
+[[nodiscard]] bool is_early_close(std::string_view why);
 
 enum class tls_io : std::uint8_t { moved, again, closed };
 

@@ -98,6 +98,19 @@ TEST_CASE("join progress: voters that refuse this node are not called lost") {
   CHECK_FALSE(advises_force());
 }
 
+TEST_CASE("join progress: voters that close the connection are not called lost") {
+  join_progress now;
+  now.voters_are(abc);
+  now.linked("a");
+  now.hindered("only 'a' belongs to the cluster: start the others, or force a new one");
+  const auto advises_force = [&now] { return now.problem("n").find("force") != std::string::npos; };
+  now.no_link("b", "no TLS with h:2: it closed the connection: does it run without TLS?");
+  now.no_link("c", "cannot connect to h:3");
+  CHECK(advises_force());
+  now.no_link("c", "no TLS with h:3: it closed the connection: does it run without TLS?");
+  CHECK_FALSE(advises_force());
+}
+
 TEST_CASE("join progress: that the name is taken is news once, and the reason") {
   join_progress now;
   now.no_link("a", "refused");

@@ -248,7 +248,14 @@ TEST_CASE("edges: a host whose callers send a byte now and then keeps no other h
   CHECK(verdict == net::welcome);
 }
 
-TEST_CASE("edges: a build with older links is turned away with a line that says what to do") {
+TEST_CASE("edges: an older build, or one with TLS, is turned away with advice") {
+  std::string_view greeting = "PAXTOR\x01\n";
+  std::string_view advice = "run the same release on all nodes";
+  SUBCASE("older links") {}
+  SUBCASE("TLS") {
+    greeting = "\x16\x03\x01\x02";
+    advice = "use TLS on all nodes or none";
+  }
   net::event_loop loop;
   std::string why;
   std::uint16_t port = 0;
@@ -261,9 +268,9 @@ TEST_CASE("edges: a build with older links is turned away with a line that says 
   net::listener ours{loop, net::open_listener(at(0), port, why), {}, nullptr, told};
   const net::channel old{new_socket()};
   connect_to(old.fd(), port);
-  ::send(old.fd(), "PAXTOR\x01\n", 8, MSG_NOSIGNAL);
+  ::send(old.fd(), greeting.data(), greeting.size(), MSG_NOSIGNAL);
   loop.run();
-  CHECK_MESSAGE(why.ends_with("run the same release on all nodes"), why);
+  CHECK_MESSAGE(why.ends_with(advice), why);
 }
 
 TEST_CASE("edges: TLS is not begun with a caller that is about to give up") {

@@ -134,7 +134,8 @@ int run_certs_issue(const certs_args& args) {
   print_holders(authority, args, names);
   return finish_certs(args, "Copy the folder to where it is used, and give its paxtor.json to "
                             "--config or PAXTOR_CONFIG. Your own program ignores that file: "
-                            "set PAXTOR_TLS_CERTIFICATE, PAXTOR_TLS_KEY and PAXTOR_TLS_CA.");
+                            "set PAXTOR_TLS_CERTIFICATE, PAXTOR_TLS_KEY, PAXTOR_TLS_CA and "
+                            "PAXTOR_TLS_CRL.");
 }
 
 int run_certs_renew(const certs_args& args) {

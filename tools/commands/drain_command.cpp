@@ -358,8 +358,9 @@ int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
         args, found,
         names_of(found, true) + (found.staying == 1 ? " stays" : " stay") + " on node " + args.node
           + ": no other node hosts the type, reads its saved schema, and has the required labels "
-            "and free capacity. "
-            "Start such a node to move the singleton, or stop this node to end it",
+            "and free capacity. Drained nodes do not count: see paxtor members. "
+            "Start such a node to move the singleton, or stop this node to end it. "
+            "This node stays drained until you run paxtor drain --undo",
         exit_failure);
     if (clock::now() >= deadline)
       return fail_with(args, found,
