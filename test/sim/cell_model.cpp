@@ -48,6 +48,12 @@ bool is_marked_by_stop(const registry::cell& content) {
   return content.extension && content.extension->stuck == text_of_stop;
 }
 
+std::string encoded_to_wake(registry::singleton_spec spec) {
+  if (spec.activate == registry::activation::always)
+    spec.activate = registry::activation::usual;
+  return registry::encode(spec);
+}
+
 cell_model::kept after_save(cell_model::kept cell, index at, const registry::save& command,
                             const registry::singleton_spec& spec) {
   auto parts = command.replace ? registry::cell_parts{} : std::move(cell.content.parts);
@@ -58,10 +64,7 @@ cell_model::kept after_save(cell_model::kept cell, index at, const registry::sav
     at, command.schema, command.alarm_ms, command.tidy_ms, std::move(parts), command.extension};
   if (command.grant.valid()) {
     cell.type = spec.type;
-    auto to_wake = spec;
-    if (to_wake.activate == registry::activation::always)
-      to_wake.activate = registry::activation::usual;
-    cell.spec_bytes = has_wake_time(cell.content) ? registry::encode(to_wake).size() : 0;
+    cell.spec_bytes = has_wake_time(cell.content) ? encoded_to_wake(spec).size() : 0;
   }
   if (command.by_operator) {
     cell.type = command.type.empty() ? cell.type : command.type;
@@ -224,6 +227,11 @@ verdict cell_model::started(const registry::open_session& host,
   return {};
 }
 
+void cell_model::runs(const term& name) {
+  if (const cell_key key{state_kind::singleton, name}; find(key).spec_bytes != 0)
+    touched_.insert(key);
+}
+
 void cell_model::reaped(index at, std::uint64_t cluster_ms) {
   reaped_at_ = at;
   reaped_ms_ = cluster_ms;
@@ -295,6 +303,9 @@ verdict cell_model::look_at(index at, const cell_key& key, const std::optional<s
     shown_as_stopped_.insert(key.second);
   else if (key.first == state_kind::singleton)
     shown_as_stopped_.erase(key.second);
+  // An instance with other settings leaves these for its alarms, even if it never saves.
+  if (owner.has_owner && says && all_.contains(key) && says->spec == encoded_to_wake(owner.spec))
+    all_[key].spec_bytes = says->spec.size();
   const auto cell = find(key);
   if (told != cell.content || says.has_value() != all_.contains(key))
     return wrong(fenced_state, "after entry " + to_string(at) + " " + name_of_cell(key) + " has "

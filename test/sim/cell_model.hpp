@@ -88,6 +88,8 @@ public:
   /// `held_back`: the order was decided before the cluster's `begin` entry.
   [[nodiscard]] verdict started(const registry::open_session& host,
                                 const registry::start_singleton& order, bool held_back);
+  /// Its host has reported that the instance runs.
+  void runs(const term& name);
 
   /// The keys that `look_at` should be shown after this entry.
   [[nodiscard]] std::set<cell_key> take_touched();

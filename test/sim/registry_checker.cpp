@@ -149,8 +149,10 @@ verdict registry_checker::carried_out(index at, const registry::command& what,
       return names_.located(reply.where.front());
   } else if (const auto* s = std::get_if<registry::started>(&what)) {
     if (ok)
-      for (const auto& one : s->all())
+      for (const auto& one : s->all()) {
         names_.runs(from.session, one.name, one.grant, one.actor);
+        cells_.runs(one.name);
+      }
   } else if (const auto* f = std::get_if<registry::start_failed>(&what)) {
     if (ok) {
       names_.ended(from.session, f->name, f->grant);
