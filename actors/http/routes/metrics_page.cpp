@@ -169,7 +169,7 @@ void add_singletons(page& to, const metrics_sources& from) {
            agent.singletons_started);
   to.count("paxtor_singletons_failed_total",
            "Singletons that failed to start or exited with an error", agent.singletons_failed);
-  to.count("paxtor_singletons_moved_total", "Singletons that were told to move away",
+  to.count("paxtor_singletons_moved_total", "Singletons that were asked to move away",
            agent.singletons_moved);
   to.count("paxtor_handle_messages_waited_total",
            "Messages buffered in a handle until their singleton was running",

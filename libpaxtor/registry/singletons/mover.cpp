@@ -207,6 +207,9 @@ refusal mover::move_to(index at, name_it entry, const std::string& node, effect_
       return refuse_order(name, "cannot move to that node, which lacks its type, its schema, a "
                                 "required label or free capacity; see paxtor members");
   }
+  if (record.is_offered() && target->id == record.host())
+    return refuse_order(name, "is there now, but the automatic rebalance is about to move it; try "
+                              "again in a moment");
   if (!names_.can_be_moved(record) || target->id == record.host())
     return refuse_order(name, "is not running now; try again when paxtor why says it is");
   names_.pin(entry, pin);
