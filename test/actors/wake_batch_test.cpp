@@ -5,6 +5,7 @@
 #include <atomic>
 #include <chrono>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <thread>
 #include <vector>
@@ -35,6 +36,10 @@ struct four_workers : caf::actor_system_config {
 /// An actor that gets `true` blocks its worker until `blocked` has reached `blocks_until`.
 struct woken_actors {
   explicit woken_actors(bool sleep_long = false) : config(sleep_long) {
+    // A broker makes its batch while the program's options are hidden.
+    auto options = std::exchange(config.content, {});
+    batch.emplace(system);
+    config.content = std::move(options);
     while (actors.size() < 2 * wake_batch::max_actors + 1)
       actors.push_back(
         system.spawn([this] { return caf::behavior{[this](bool blocks) { run(blocks); }}; }));
@@ -53,8 +58,8 @@ struct woken_actors {
   std::size_t wake(std::size_t count, bool blocks = false) {
     runs = 0;
     for (std::size_t i = 0; i < count; ++i)
-      actors[i]->enqueue(paxtor::net::make_anonymous_element(blocks), &batch);
-    batch.release();
+      actors[i]->enqueue(paxtor::net::make_anonymous_element(blocks), &*batch);
+    batch->release();
     REQUIRE(eventually([&] { return runs == count; }));
     const std::lock_guard guard{mutex};
     return std::exchange(threads, {}).size();
@@ -73,7 +78,7 @@ struct woken_actors {
   four_workers config;
   caf::actor_system system{config};
   std::vector<caf::actor> actors;
-  wake_batch batch{system};
+  std::optional<wake_batch> batch;
 };
 
 } // namespace
