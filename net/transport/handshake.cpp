@@ -185,7 +185,8 @@ auto handshake::hear_caller() -> outcome {
   preamble_ = preamble_in(heard);
   // Wrong already in the first bytes: nobody waits for the rest.
   if (heard.starts_with(tls_hello_start))
-    return end(where_ + " uses TLS, but this node has no certificate: use TLS on all nodes or none");
+    return end(where_
+               + " uses TLS, but this node has no certificate: use TLS on all nodes or none");
   if (preamble_.empty())
     return end(heard.starts_with(any_preamble)
                  ? where_
