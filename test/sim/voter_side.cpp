@@ -122,9 +122,13 @@ void voter_side::receive(process_number from, const session::node_frame& what) {
   routes_[what.from] = from;
   // Production answers a linked node directly. Here answers take the relay, which reorders more,
   // unless it is calm: the trials then count time and bandwidth.
-  if (what.relayed_by.valid() && all_.calm)
-    if (const auto node = all_.where.nodes.find(what.from); node != all_.where.nodes.end())
+  if (what.relayed_by.valid() && all_.calm) {
+    const auto node = all_.where.nodes.find(what.from);
+    if (node != all_.where.nodes.end()
+        && (!all_.how.joins || node->second == home_.number()
+            || home_.joining().is_linked(node->second)))
       routes_[what.from] = node->second;
+  }
   if (!all_.how.require_operator || what.relayed_by.valid()) {
     voter_->step(home_.read_clock(), what);
   } else if (from % 2 == 0 || !all_.where.nodes.contains(what.from)) {
