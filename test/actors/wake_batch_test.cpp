@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <cstdint>
 #include <mutex>
 #include <optional>
 #include <set>
@@ -11,7 +12,7 @@
 #include <vector>
 
 #include "net/caf/remoting/modules.hpp"
-#include "net/caf/runtime/version.hpp"
+#include "net/caf/runtime/types.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace wake_batch_test {
@@ -21,21 +22,28 @@ using paxtor::net::wake_batch;
 
 namespace {
 
+enum class workers : std::uint8_t { idle, never_steal, profiled };
+
 struct four_workers : caf::actor_system_config {
-  explicit four_workers(bool sleep_long) {
+  explicit four_workers(workers kind) {
     paxtor::load(*this);
     paxtor::net::set_workers(*this, 4);
-    if (!sleep_long)
+    if (kind == workers::idle)
       return;
-    const std::string group =
-      paxtor::net::caf_version < 10000 ? "work-stealing." : "caf.work-stealing.";
+    // Nor does a busy worker steal.
+    const auto group = paxtor::net::option_prefix + "work-stealing.";
+    set(group + "aggressive-poll-attempts", std::size_t{0});
+    set(group + "moderate-poll-attempts", std::size_t{0});
     set(group + "relaxed-sleep-duration", caf::timespan{1h});
   }
 };
 
 /// An actor that gets `true` blocks its worker until `blocked` has reached `blocks_until`.
 struct woken_actors {
-  explicit woken_actors(bool sleep_long = false) : config(sleep_long) {
+  explicit woken_actors(workers kind = workers::idle) : config(kind) {
+    // Only now, so that CAF starts no profiler.
+    if (kind == workers::profiled)
+      caf::put(config.content, "scheduler.enable-profiling", true);
     // A broker makes its batch while the program's options are hidden.
     auto options = std::exchange(config.content, {});
     batch.emplace(system);
@@ -98,11 +106,40 @@ TEST_CASE_FIXTURE(woken_actors, "wake_batch: handlers that block still run in pa
   await_shared_worker();
 }
 
-TEST_CASE("wake_batch: if idle workers sleep for long, no actor waits behind another") {
-  woken_actors sleepy{true};
+TEST_CASE("wake_batch: if no worker steals, actors still do not wait for a handler that blocks") {
+  woken_actors busy{workers::never_steal};
+  for (int round = 0; round < 3; ++round) {
+    busy.await_shared_worker();
+    busy.blocked = 0;
+    CHECK(busy.wake(4, true) == 4);
+  }
+}
+
+TEST_CASE("wake_batch: an actor that one of the batch wakes does not wait for the others") {
+  std::atomic<bool> has_run = false;
+  std::atomic<bool> was_first = false;
+  woken_actors busy{workers::never_steal};
+  const auto actor_that = [&busy](auto handler) {
+    return busy.system.spawn([handler] { return caf::behavior{[handler](bool) { handler(); }}; });
+  };
+  const auto child = actor_that([&] { has_run = true; });
+  const auto parent = busy.system.spawn([child](caf::event_based_actor* self) {
+    return caf::behavior{[self, child](bool) { self->send(child, true); }};
+  });
+  const auto slow = actor_that([&] { was_first = eventually([&] { return has_run.load(); }); });
+  busy.await_shared_worker();
+  for (const auto& actor : {parent, slow})
+    actor->enqueue(paxtor::net::make_anonymous_element(true), &*busy.batch);
+  busy.batch->release();
+  CHECK(eventually([&] { return was_first.load(); }));
+}
+
+TEST_CASE("wake_batch: with CAF's profiler, actors share no worker") {
+  woken_actors profiled{workers::profiled};
+  int shared = 0;
   for (int round = 0; round < 200; ++round)
-    (void)sleepy.wake(4);
-  CHECK(sleepy.wake(4, true) == 4);
+    shared += profiled.wake(4) == 1 ? 1 : 0;
+  CHECK(shared < 100);
 }
 
 } // namespace wake_batch_test

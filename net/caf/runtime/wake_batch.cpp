@@ -3,16 +3,25 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
-#include <span>
-#include <string>
+#include <mutex>
+#include <utility>
 
+#include <caf/actor_cast.hpp>
+#include <caf/actor_clock.hpp>
 #include <caf/actor_system.hpp>
 #include <caf/actor_system_config.hpp>
-#include <caf/defaults.hpp>
+#include <caf/intrusive_ptr.hpp>
+#include <caf/make_actor.hpp>
+#include <caf/make_counted.hpp>
 #include <caf/ref_counted.hpp>
 #include <caf/resumable.hpp>
 
-#include "net/caf/runtime/version.hpp"
+#include "net/caf/runtime/passive_actor.hpp"
+#include "net/caf/runtime/types.hpp"
+
+#if CAF_VERSION_MAJOR >= 1
+#include <caf/disposable.hpp>
+#endif
 
 namespace paxtor::net {
 
@@ -20,8 +29,7 @@ namespace {
 
 using run_clock = std::chrono::steady_clock;
 
-/// A run that takes so long holds up the others no further. A longer one counts as no longer,
-/// because the kernel may have interrupted it.
+/// A longer run counts as no longer, because the kernel may have interrupted it.
 constexpr run_clock::duration slow_run = std::chrono::milliseconds{2};
 
 /// Both take over a reference. The second wakes no worker.
@@ -39,16 +47,6 @@ void give_to(executor& worker, caf::resumable* job) {
 #else
   worker.delay(job);
 #endif
-}
-
-/// False if the program lets idle workers look for work less often than CAF does by default.
-bool idle_workers_look_often(const caf::actor_system_config& config) {
-  namespace usual = caf::defaults::work_stealing;
-  const std::string group = caf_version < 10000 ? "work-stealing." : "caf.work-stealing.";
-  return get_or(config, group + "relaxed-sleep-duration", usual::relaxed_sleep_duration)
-           <= usual::relaxed_sleep_duration
-         && get_or(config, group + "relaxed-steal-interval", usual::relaxed_steal_interval)
-              <= usual::relaxed_steal_interval;
 }
 
 } // namespace
@@ -86,31 +84,30 @@ public:
   shared_run(shared_run&&) = delete;
   shared_run& operator=(shared_run&&) = delete;
 
+  /// Runs one actor.
   resume_result resume(executor* worker, std::size_t max_messages) override {
-    if (next_ >= count_)
+    auto* actor = take();
+    if (actor == nullptr)
       return done;
-    auto now = run_clock::now();
-    auto began = run_clock::time_point{};
-    if (began_.compare_exchange_strong(began, now))
-      began = now;
-    // There another worker can steal it, in case a handler blocks this one.
-    if (next_ + 1 < count_ && now - began < slow_run) {
+    // The rest comes next on this worker, after those that this actor wakes. An idle worker can
+    // steal it from there.
+    if (next_ < count_) {
       ref();
       give_to(*worker, this);
     }
-    while (auto* actor = take()) {
-      if (now - began >= slow_run) {
-        give_to_next_worker(*system_, actor);
-        continue;
-      }
-      if (actor->resume(worker, max_messages) == resume_later)
-        give_to_next_worker(*system_, actor);
-      else
-        intrusive_ptr_release(actor);
-      const auto before = std::exchange(now, run_clock::now());
-      pace_->add(now - before);
-    }
+    const auto began = run_clock::now();
+    if (actor->resume(worker, max_messages) == resume_later)
+      give_to_next_worker(*system_, actor);
+    else
+      intrusive_ptr_release(actor);
+    pace_->add(run_clock::now() - began);
     return done;
+  }
+
+  /// Gives each actor that has not begun to the next worker, as CAF would have. Any thread.
+  void hand_out() {
+    while (auto* actor = take())
+      give_to_next_worker(*system_, actor);
   }
 
 #if CAF_VERSION_MAJOR < 1
@@ -129,6 +126,14 @@ public:
   }
 #endif
 
+  /// For `intrusive_ptr`, which would else find those of both base classes.
+  friend void intrusive_ptr_add_ref(shared_run* run) {
+    run->ref();
+  }
+  friend void intrusive_ptr_release(shared_run* run) {
+    run->deref();
+  }
+
 private:
   /// Null: none is left.
   caf::resumable* take() {
@@ -141,7 +146,40 @@ private:
   std::array<caf::resumable*, max_actors> actors_{};
   std::size_t count_;
   std::atomic<std::size_t> next_ = 0;
-  std::atomic<run_clock::time_point> began_{};
+};
+
+/// Hands out what is left of the shared runs, on the thread of CAF's clock. One timer serves all
+/// runs that begin while it is set.
+class wake_batch::watch final : public passive_actor {
+public:
+  using passive_actor::passive_actor;
+
+  void add(caf::intrusive_ptr<shared_run> run) {
+    {
+      const std::lock_guard guard{mutex_};
+      runs_.push_back(std::move(run));
+      if (runs_.size() > 1)
+        return;
+    }
+    // Without the lock: with CAF 0.17, this may wait for the clock's thread.
+    auto& clock = home_system().clock();
+    clock.schedule_message(clock.now() + longest_wait, caf::strong_actor_ptr{ctrl()},
+                           make_element(nullptr, caf::make_message_id(), caf::message{}));
+  }
+
+  void take(caf::mailbox_element_ptr /*what*/, executor* /*context*/) override {
+    std::unique_lock guard{mutex_};
+    const auto runs = std::exchange(runs_, {});
+    guard.unlock();
+    for (const auto& run : runs)
+      run->hand_out();
+  }
+
+  [[nodiscard]] const char* name() const override { return "paxtor.wake_batch"; }
+
+private:
+  std::mutex mutex_;
+  std::vector<caf::intrusive_ptr<shared_run>> runs_;
 };
 
 wake_batch::wake_batch(caf::actor_system& sys)
@@ -154,19 +192,33 @@ void wake_batch::add(caf::resumable* actor) {
 }
 
 void wake_batch::release() {
-  // Not in the constructor, because a broker is made with the program's options hidden.
+  // The profiler of CAF 0.17 would charge a shared run to no actor. This is not asked in the
+  // constructor, because a broker is made with the program's options hidden.
   if (!may_share_ && woken_.size() > 1)
-    may_share_ = idle_workers_look_often(system_->config());
+    may_share_ = !get_or(system_->config(), "scheduler.enable-profiling", false);
   // Among slow actors, one is still timed, so that they can show that they are quick again.
   const auto shared = woken_.size() < 2 || may_share_ != true ? 0
                       : pace_->is_quick()                     ? woken_.size()
                                                               : 1;
   const std::span all{woken_};
-  if (shared > 0) // NOLINTNEXTLINE(*-owning-memory): the scheduler takes its one reference.
-    give_to_next_worker(*system_, new shared_run{*system_, pace_, all.first(shared)});
+  if (shared > 0)
+    share(all.first(shared));
   for (auto* actor : all.subspan(shared))
     give_to_next_worker(*system_, actor);
   woken_.clear();
+}
+
+void wake_batch::share(std::span<caf::resumable* const> actors) {
+  if (!watch_) {
+    caf::actor_config cfg;
+    watch_ = caf::make_actor<watch, caf::strong_actor_ptr>(system_->next_actor_id(),
+                                                           system_->node(), system_, cfg);
+  }
+  const auto run = caf::make_counted<shared_run>(*system_, pace_, actors);
+  run->ref();
+  give_to_next_worker(*system_, run.get());
+  if (actors.size() > 1)
+    caf::actor_cast<watch*>(watch_)->add(run);
 }
 
 } // namespace paxtor::net

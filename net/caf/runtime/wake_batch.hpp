@@ -7,8 +7,10 @@
 #include <cstddef>
 #include <memory>
 #include <optional>
+#include <span>
 #include <vector>
 
+#include <caf/actor_control_block.hpp>
 #include <caf/fwd.hpp>
 
 #include "net/caf/runtime/parking_unit.hpp"
@@ -20,9 +22,8 @@ namespace paxtor::net {
 ///
 /// Pass this as the context of `enqueue`, and call `release` after the last message. Messages reach
 /// their mailboxes at once, and so keep their order. The actors share a worker only while those of
-/// earlier batches have been quick. If one is slow all the same, the next worker that looks for
-/// work hands the rest to the others. An idle one looks every 10 ms. If the program has made that
-/// longer, actors never share a worker.
+/// earlier batches have been quick. If one is slow all the same, a timer hands the rest to the
+/// other workers. Work stealing would not do: a worker steals only when it has nothing to do.
 ///
 /// Only one thread at a time may use it.
 class wake_batch final : public parking_unit {
@@ -31,6 +32,8 @@ public:
   static constexpr std::size_t max_actors = 16;
   /// The mean time of an actor's run, below which actors share a worker.
   static constexpr std::chrono::microseconds quick_run{100};
+  /// Actors that still wait for their shared worker after this time get workers of their own.
+  static constexpr std::chrono::milliseconds longest_wait{10};
 
   explicit wake_batch(caf::actor_system& sys);
   ~wake_batch() override { release(); }
@@ -57,12 +60,16 @@ public:
 private:
   class pace;
   class shared_run;
+  class watch;
 
   void add(caf::resumable* actor);
+  void share(std::span<caf::resumable* const> actors);
 
   caf::actor_system* system_;
   std::optional<bool> may_share_;
   std::shared_ptr<pace> pace_;
+  /// A `watch`, from the first shared run on.
+  caf::strong_actor_ptr watch_;
   /// It holds a reference to each.
   std::vector<caf::resumable*> woken_;
 };
