@@ -238,12 +238,13 @@ std::string join_progress::cause(const std::vector<std::string>& voters,
            || !(refusals_.contains(known->second) || net::is_certificate_refusal(known->second)
                 || net::is_early_close(known->second));
   });
+  const auto quorum_is_lost = static_cast<std::size_t>(lost) * 2 >= voters.size();
   // Too few voters then only seem to belong to the cluster.
-  if (lost == 0 && !enough)
+  if (!quorum_is_lost && !enough)
     return text;
   if (!hindrance_.empty())
     text += "; " + hindrance_;
-  else if (static_cast<std::size_t>(lost) * 2 >= voters.size() && !voters_.empty())
+  else if (quorum_is_lost && !voters_.empty())
     text += "; more than half of its voters must answer: " + join_text(voters_, ", ")
             + ". Start them, or if they are lost for good see `paxtor store force-new-cluster "
               "--help`";

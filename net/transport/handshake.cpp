@@ -172,8 +172,8 @@ auto handshake::move_words(bool out) -> outcome {
   if (io == tls_io::closed)
     return end("no link with " + where_ + ": "
                + (!why.empty() ? why
-                               : "it closed the connection: does it require TLS certificates, or "
-                                 "run another version?"));
+                               : "it closed the connection: does it require TLS certificates or "
+                                 "run another version, or is it down behind a proxy?"));
   return moved_ == words_.size() ? outcome::done : outcome::waits;
 }
 

@@ -45,7 +45,8 @@ std::string fault_of(SSL* session) {
   switch (reason) {
     case 0:
     case SSL_R_UNEXPECTED_EOF_WHILE_READING:
-      return "it closed the connection: is it stopping or overloaded, or does it run without TLS?";
+      return "it closed the connection: is it stopping, overloaded or down behind a proxy, or does "
+             "it run without TLS?";
     case SSL_R_WRONG_VERSION_NUMBER:
     case SSL_R_HTTP_REQUEST:
     case SSL_R_PACKET_LENGTH_TOO_LONG:

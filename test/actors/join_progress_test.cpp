@@ -104,9 +104,11 @@ TEST_CASE("join progress: voters that close the connection are not called lost")
   now.linked("a");
   now.hindered("only 'a' belongs to the cluster: start the others, or force a new one");
   const auto advises_force = [&now] { return now.problem("n").find("force") != std::string::npos; };
-  now.no_link("b", "no TLS with h:2: it closed the connection: does it run without TLS?");
+  now.no_link("b", "cannot connect to h:2");
   now.no_link("c", "cannot connect to h:3");
   CHECK(advises_force());
+  now.no_link("b", "no TLS with h:2: it closed the connection: does it run without TLS?");
+  CHECK_FALSE(advises_force());
   now.no_link("c", "no TLS with h:3: it closed the connection: does it run without TLS?");
   CHECK_FALSE(advises_force());
 }
