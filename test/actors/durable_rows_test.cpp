@@ -444,6 +444,7 @@ TEST_CASE_FIXTURE(world, "rows: a receiver that a message has erased or stopped 
 TEST_CASE_FIXTURE(world, "rows: a sender that is started to tidy up does not run its function") {
   std::atomic<int> sender_starts = 0;
   std::atomic<int> rings = 0;
+  std::atomic<bool> has_crashed = false;
   on_start = [&](actor self) {
     self->on_alarm([&rings](paxtor::wall_time) { ++rings; });
     if (self->key().as<std::string>() == "a" && ++sender_starts == 1)
@@ -461,7 +462,10 @@ TEST_CASE_FIXTURE(world, "rows: a sender that is started to tidy up does not run
   // Returns when an instance that nobody has asked for has saved.
   const auto crash_and_wake = [&] {
     std::uint64_t version = 0;
-    crash([&] { version = sender().value().version; });
+    crash([&] {
+      version = sender().value().version;
+      has_crashed = true;
+    });
     cluster->advance_time(1min);
     cluster->wait_until("it has saved", [&] {
       const auto state = sender();
@@ -477,8 +481,14 @@ TEST_CASE_FIXTURE(world, "rows: a sender that is started to tidy up does not run
   };
 
   SUBCASE("it has erased itself") {
-    run_on_host([](actor self) {
-      self->send_durably(other(self), std::string{"!"});
+    // A message that arrived before the crash could leave nothing to tidy up.
+    const auto append_after_crash = add([&has_crashed](actor self) {
+      if (!has_crashed)
+        throw std::runtime_error{"not yet"};
+      self->edit() += "!";
+    });
+    run_on_host([append_after_crash](actor self) {
+      self->send_durably(other(self), append_after_crash);
       self->erase();
     });
     crash_and_wake();
