@@ -62,13 +62,18 @@ struct woken_actors {
     ++runs;
   }
 
-  /// Returns on how many threads the first `count` actors have run.
-  std::size_t wake(std::size_t count, bool blocks = false) {
+  /// Wakes `count` actors as a batch, and then `by_timers` others, each of which takes a turn of
+  /// CAF's round robin. Returns on how many threads they have run.
+  std::size_t wake(std::size_t count, bool blocks = false, std::size_t by_timers = 0) {
     runs = 0;
     for (std::size_t i = 0; i < count; ++i)
       actors[i]->enqueue(paxtor::net::make_anonymous_element(blocks), &*batch);
     batch->release();
-    REQUIRE(eventually([&] { return runs == count; }));
+    for (std::size_t i = count; i < count + by_timers; ++i)
+      system.clock().schedule_message(system.clock().now(),
+                                      caf::actor_cast<caf::strong_actor_ptr>(actors[i]),
+                                      paxtor::net::make_anonymous_element(false));
+    REQUIRE(eventually([&] { return runs == count + by_timers; }));
     const std::lock_guard guard{mutex};
     return std::exchange(threads, {}).size();
   }
@@ -108,10 +113,12 @@ TEST_CASE_FIXTURE(woken_actors, "wake_batch: handlers that block still run in pa
 
 TEST_CASE("wake_batch: if no worker steals, actors still do not wait for a handler that blocks") {
   woken_actors busy{workers::never_steal};
-  for (int round = 0; round < 3; ++round) {
+  // Whichever worker's turn it is when the rest is handed out.
+  for (std::size_t turns = 0; turns < 8; ++turns) {
+    CAPTURE(turns);
     busy.await_shared_worker();
     busy.blocked = 0;
-    CHECK(busy.wake(4, true) == 4);
+    CHECK(busy.wake(4, true, turns) == 4);
   }
 }
 

@@ -104,10 +104,13 @@ public:
     return done;
   }
 
-  /// Gives each actor that has not begun to the next worker, as CAF would have. Any thread.
+  /// Gives this job to as many workers as CAF would have given its actors to. Those that are free
+  /// take the rest. An actor itself might go to the worker that is held up. Any thread.
   void hand_out() {
-    while (auto* actor = take())
-      give_to_next_worker(*system_, actor);
+    for (std::size_t turn = 0; turn < count_ && next_ < count_; ++turn) {
+      ref();
+      give_to_next_worker(*system_, this);
+    }
   }
 
 #if CAF_VERSION_MAJOR < 1

@@ -22,8 +22,8 @@ namespace paxtor::net {
 ///
 /// Pass this as the context of `enqueue`, and call `release` after the last message. Messages reach
 /// their mailboxes at once, and so keep their order. The actors share a worker only while those of
-/// earlier batches have been quick. If one is slow all the same, a timer hands the rest to the
-/// other workers. Work stealing would not do: a worker steals only when it has nothing to do.
+/// earlier batches have been quick. If one is slow all the same, a timer offers the rest to
+/// several workers. Work stealing would not do: a worker steals only when it has nothing to do.
 ///
 /// Only one thread at a time may use it.
 class wake_batch final : public parking_unit {
@@ -32,7 +32,7 @@ public:
   static constexpr std::size_t max_actors = 16;
   /// The mean time of an actor's run, below which actors share a worker.
   static constexpr std::chrono::microseconds quick_run{100};
-  /// Actors that still wait for their shared worker after this time get workers of their own.
+  /// Actors that still wait for their shared worker after this time are offered to others.
   static constexpr std::chrono::milliseconds longest_wait{10};
 
   explicit wake_batch(caf::actor_system& sys);
