@@ -58,7 +58,7 @@ quietly() {
   if [ "$status" -eq 0 ]; then
     say "$what: done in $((SECONDS - started)) s"
   else
-    grep -E -A 12 'FAILED:|error:|CMake Error|\*\*\*Failed|\*\*\*Timeout|\*\*\*Exception' "$log" | head -n 80 >&2 ||
+    grep -E -A 24 'FAILED:|error:|CMake Error|\*\*\*Failed|\*\*\*Timeout|\*\*\*Exception' "$log" | head -n 120 >&2 ||
       tail -n 40 "$log" >&2
     # ctest's own list, which the excerpt above may have cut off.
     sed -n '/The following tests FAILED/,$p' "$log" | head -n 60 >&2
