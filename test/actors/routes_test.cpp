@@ -301,9 +301,10 @@ TEST_CASE_FIXTURE(with_client, "routes: the end of a client's actor waits behind
   const auto down = monitor_from(back.named("back"), "visitor");
   caf::actor_addr instance;
   run_in(back.named("back"), [&](auto* self, auto&) { instance = self->address(); });
-  give(visitor, "instance", guess_handle(*client, instance));
-  // No notice comes, so the frame waits for all of its time.
+  // No notice comes, so the frame waits for all of its time. That counts from the first frame for
+  // the instance, which is the monitor of the new proxy.
   const auto began = std::chrono::steady_clock::now();
+  give(visitor, "instance", guess_handle(*client, instance));
   post(visitor, {"early", {"instance"}}, manner::send);
   caf::anon_send_exit(visitor, caf::exit_reason::kill);
   REQUIRE(journal::awaits(down));

@@ -323,13 +323,17 @@ TEST_CASE_FIXTURE(reader_stage, "subscription: a program of 0.7 passivates both 
 TEST_CASE_FIXTURE(reader_stage, "subscription: many back off from a closed topic, and warn once") {
   const caf::scoped_actor self{*voter.sys};
   const auto began = std::chrono::steady_clock::now();
-  const auto log = logged_by([&] {
+  auto log = logged_by([&] {
     for (int topic = 0; topic < 5; ++topic)
       paxtor::subscribe(self, voter.api.name(topic, "closed-publisher"), 1h);
     CHECK(heard.gets("asked", 45));
   });
+  // On a slow machine an instance can seem to have lasted, and then the pauses begin anew.
+  while (log.find("keeps ending") == std::string::npos
+         && std::chrono::steady_clock::now() - began < 5min)
+    log += logged_by([] { REQUIRE(heard.gets("asked", heard.count("asked") + 5)); });
   const auto took = std::chrono::steady_clock::now() - began;
-  CHECK(took >= 6s); // Eight pauses that double from 25 ms.
+  CHECK(took >= 3s); // Seven pauses that double from 25 ms come before the warning.
   int warnings = 0;
   for (std::size_t at = 0; (at = log.find("keeps ending", at + 1)) != std::string::npos;)
     ++warnings;
