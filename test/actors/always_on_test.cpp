@@ -1,6 +1,7 @@
 // When singletons start without a message, and what reports say of those that do not run.
 
 #include <array>
+#include <chrono>
 #include <map>
 #include <optional>
 #include <string>
@@ -25,8 +26,9 @@ std::optional<paxtor::singleton_report> listed(node& on, const std::string& name
   return page.names.empty() ? std::nullopt : std::optional{page.names.front()};
 }
 
-bool reaches(node& on, const std::string& name, singleton_state state) {
-  return eventually([&] {
+bool reaches(node& on, const std::string& name, singleton_state state,
+             std::chrono::milliseconds most = 1min) {
+  return eventually(most, [&] {
     const auto found = listed(on, name);
     return found && found->state == state;
   });
@@ -89,8 +91,11 @@ TEST_CASE("always on: a node that already uses the singleton can turn it on") {
     return found && found->settings && found->settings->always_on;
   }));
   CHECK(increment(voter, always) == 2);
-  caf::anon_send(plain, stop_atom::value);
-  REQUIRE(reaches(voter, "cron", singleton_state::backing_off));
+  // A poll can miss the first back-off, which is short. Each further stop doubles it.
+  REQUIRE(eventually([&] {
+    caf::anon_send(plain, stop_atom::value);
+    return reaches(voter, "cron", singleton_state::backing_off, 2s);
+  }));
   REQUIRE(reaches(voter, "cron", singleton_state::running));
 }
 

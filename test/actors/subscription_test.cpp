@@ -1,6 +1,7 @@
 // `follow`, `observe`, `watch` and `subscribe` last as long as their actors.
 
 #include <algorithm>
+#include <map>
 #include <mutex>
 #include <stdexcept>
 #include <string>
@@ -102,6 +103,7 @@ caf::behavior moody_publisher() {
 caf::behavior closed_publisher(self_ptr self) {
   return {[self](caf::subscribe_atom, const caf::actor&) {
     heard.add("asked");
+    heard.add(paxtor::singleton_context::of(self).key());
     paxtor::singleton_context::of(self).retire();
   }};
 }
@@ -328,12 +330,21 @@ TEST_CASE_FIXTURE(reader_stage, "subscription: many back off from a closed topic
       paxtor::subscribe(self, voter.api.name(topic, "closed-publisher"), 1h);
     CHECK(heard.gets("asked", 45));
   });
-  // On a slow machine an instance can seem to have lasted, and then the pauses begin anew.
+  // On a slow machine an instance can seem to have lasted, and then its topic's pauses begin anew.
+  const auto await_each_topic = [] {
+    std::map<std::string, std::ptrdiff_t> before;
+    for (const char* topic : {"0", "1", "2", "3", "4"})
+      before[topic] = heard.count(topic);
+    for (const auto& [topic, times] : before)
+      REQUIRE(heard.gets(topic, times + 1));
+  };
   while (log.find("keeps ending") == std::string::npos
          && std::chrono::steady_clock::now() - began < 5min)
-    log += logged_by([] { REQUIRE(heard.gets("asked", heard.count("asked") + 5)); });
+    log += logged_by(await_each_topic);
+  if (std::chrono::steady_clock::now() - began < 6s) // The pause that was warned of is not over.
+    log += logged_by(await_each_topic);
   const auto took = std::chrono::steady_clock::now() - began;
-  CHECK(took >= 3s); // Seven pauses that double from 25 ms come before the warning.
+  CHECK(took >= 6s); // Eight pauses that double from 25 ms.
   int warnings = 0;
   for (std::size_t at = 0; (at = log.find("keeps ending", at + 1)) != std::string::npos;)
     ++warnings;
