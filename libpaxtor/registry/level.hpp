@@ -20,6 +20,9 @@ namespace paxtor::registry {
 /// - Level 5 adds image 13, shares by capacity, and the command `balance_step` (R22).
 /// - Level 6 adds image 14, moves that a host may decline, and the count of its crashes (R22).
 inline constexpr std::uint64_t newest_level = 6;
+/// V1: a node has no session below this level. Lower levels only occur while an old log is applied,
+/// until the leader has raised the level.
+inline constexpr std::uint64_t oldest_served_level = 6;
 /// S8: from this level on, the log knows the ttl of each session.
 inline constexpr std::uint64_t own_ttl_level = 2;
 /// R12 to R14: from this level on, locks can be shared, observed and delayed.
