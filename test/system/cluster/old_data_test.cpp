@@ -25,31 +25,24 @@ namespace {
 /// Above every index of the stored logs.
 constexpr std::uint64_t old_tokens = 1000;
 
-#ifndef PAXTOR_SHOP_783e3e0f
-constexpr const char* shop_783e3e0f = nullptr;
-constexpr const char* shop_5146cf55 = nullptr;
-constexpr const char* shop_5a0aec43 = nullptr;
-constexpr const char* handles_5a0aec43 = nullptr;
-constexpr const char* shop_d251aed4 = nullptr;
-constexpr const char* gauges_d251aed4 = nullptr;
-constexpr const char* shop_66717acd = nullptr;
-constexpr const char* shop_3f38b85a = nullptr;
-#else
-constexpr const char* shop_783e3e0f = PAXTOR_SHOP_783e3e0f;
-constexpr const char* shop_5146cf55 = PAXTOR_SHOP_5146cf55;
-constexpr const char* shop_5a0aec43 = PAXTOR_SHOP_5a0aec43;
+// Only the CAF that wrote a message can read it. A build with CAF 1.x or sanitizers has none.
+#ifdef PAXTOR_STORED_SHOP
+constexpr const char* early_shop = PAXTOR_STORED_SHOP;
+constexpr const char* released_shop = PAXTOR_RELEASED_SHOP;
 constexpr const char* handles_5a0aec43 = PAXTOR_STORED_HANDLES;
-constexpr const char* shop_d251aed4 = PAXTOR_SHOP_d251aed4;
 constexpr const char* gauges_d251aed4 = PAXTOR_STORED_GAUGES;
-constexpr const char* shop_66717acd = PAXTOR_SHOP_66717acd;
-constexpr const char* shop_3f38b85a = PAXTOR_SHOP_3f38b85a;
+#else
+constexpr const char* early_shop = nullptr;
+constexpr const char* released_shop = nullptr;
+constexpr const char* handles_5a0aec43 = nullptr;
+constexpr const char* gauges_d251aed4 = nullptr;
 #endif
 
 /// A release whose data has the orders of a ticket shop.
 struct shop_release {
   const char* commit;
   int level;
-  /// Its example ticket_shop, linked with this build. Null in builds with sanitizers.
+  /// A ticket_shop that reads its messages and jobs, linked with this build, or null.
   const char* shop;
   bool has_named_handles = false;
   /// The stored job has a deadline, which has passed. So the shop refunds its order.
@@ -57,12 +50,12 @@ struct shop_release {
   bool has_archive = false;
 };
 
-constexpr shop_release release_0_3{"783e3e0f", 2, shop_783e3e0f};
-constexpr shop_release release_0_4{"5146cf55", 3, shop_5146cf55};
-constexpr shop_release release_0_5{"5a0aec43", 3, shop_5a0aec43, true, true};
-constexpr shop_release release_0_6{"d251aed4", 4, shop_d251aed4, true, true};
-constexpr shop_release release_0_7{"66717acd", 4, shop_66717acd, true, true, true};
-constexpr shop_release release_0_8{"3f38b85a", 5, shop_3f38b85a, true, true, true};
+constexpr shop_release release_0_3{"783e3e0f", 2, early_shop};
+constexpr shop_release release_0_4{"5146cf55", 3, early_shop};
+constexpr shop_release release_0_5{"5a0aec43", 3, released_shop, true, true};
+constexpr shop_release release_0_6{"d251aed4", 4, released_shop, true, true};
+constexpr shop_release release_0_7{"66717acd", 4, released_shop, true, true, true};
+constexpr shop_release release_0_8{"3f38b85a", 5, released_shop, true, true, true};
 
 /// The directories of the voters a, b and c, unpacked.
 class stored_cluster {
@@ -355,8 +348,7 @@ void check_orders_go_on(const kept_nodes& nodes, const shop_release& release) {
   CHECK(std::ranges::count(open_orders(), '\n') == (has_dropped ? 3 : 2));
   if (has_dropped)
     CHECK(nodes.run("messages", {"--from", "dropped", "--json"}).json()["state"] == "withdrawn");
-  // Only the CAF that wrote a message can read it.
-  if (release.shop == nullptr || !contains(nodes.mark.run({"--version"}).out, "CAF 0.17"))
+  if (release.shop == nullptr)
     return;
   const auto host =
     nodes.mark.start({"--role=host", "--paxtor.listen=127.0.0.1:0", "--paxtor.guardian=off"},
@@ -410,8 +402,7 @@ void check_stored_handles(const kept_nodes& nodes, bool has_donor) {
   }
   CHECK(nodes.run("messages", {"--from", "payer", "--json"}).json()["to"] == "relay");
   CHECK_FALSE(contains(nodes.run("names", {"--json"}).out, "purse/"));
-  // Only the CAF that wrote a message can read it.
-  if (handles_5a0aec43 == nullptr || !contains(nodes.mark.run({"--version"}).out, "CAF 0.17"))
+  if (handles_5a0aec43 == nullptr)
     return;
   const auto host = nodes.mark.start({}, {"PAXTOR_VOTERS=" + nodes.voters}, handles_5a0aec43);
   for (const auto& purse : purses) {
@@ -430,7 +421,7 @@ void check_stored_gauges(const kept_nodes& nodes) {
   CHECK(nodes.why("gauge/held")["singleton"]["settings"]["always_on"] == true);
   CHECK(nodes.why("gauge/redefined")["singleton"]["settings"]["restart_on_failure"] == true);
   CHECK(state(nodes, "get", {"gauge/released"}).status == 1);
-  if (gauges_d251aed4 == nullptr || !contains(nodes.mark.run({"--version"}).out, "CAF 0.17"))
+  if (gauges_d251aed4 == nullptr)
     return;
   const auto host = nodes.mark.start({}, {"PAXTOR_VOTERS=" + nodes.voters}, gauges_d251aed4);
   const auto reading = [&](const std::string& key) {
@@ -488,7 +479,7 @@ void check_cursors_go_on(const kept_nodes& nodes, const stored_cluster& stored) 
 void check_mirror_goes_on(const kept_nodes& nodes, const stored_cluster& stored) {
   const auto file = stored.feed_file("mirror.db");
   const sql_reader mirror{file};
-  const auto report = text_of(PAXTOR_ROOT "/test/compat/releases/5146cf55/sales_report.sql.txt");
+  const auto report = text_of(PAXTOR_ROOT "/test/compat/releases/30dfb33e/sales_report.sql.txt");
   const std::string events = "stadium|200|0|0|0|0|0\nconcert|0|1|1|0|0|0\nmatinee|0|1|0|0|0|0";
   CHECK(mirror(report) == events + "\nopera|0|0|2|0|0|0");
   REQUIRE(mirror("CREATE TRIGGER no_copy BEFORE DELETE ON map_rows WHEN old.key = 'stadium'"
