@@ -13,7 +13,6 @@ function(paxtor_example name)
     # Not precompiled: what an example does not include, a user who copies it misses.
     target_link_libraries(example-${name} PRIVATE paxtor_options)
     paxtor_unoptimized(example-${name})
-    target_compile_definitions(example-${name} PRIVATE PAXTOR_REQUESTED_RELEASE=9) # As find_package does.
   endif()
 endfunction()
 

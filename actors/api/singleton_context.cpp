@@ -31,7 +31,7 @@ std::chrono::nanoseconds singleton_context::time_left() const {
 }
 
 stop_reason singleton_context::reason() const {
-  return state_ ? state_->reveal_reason() : stop_reason::none;
+  return state_ ? state_->reason() : stop_reason::none;
 }
 
 void singleton_context::retire() const {

@@ -108,7 +108,7 @@ std::optional<local_actor_id> agent_actor::watch_sender() {
   // Once for each: its end says `owner_exited`, whatever it holds by then.
   const auto address = caf::actor_cast<caf::actor_addr>(sender);
   if (owners_.empty())
-    net::sent_actors::set_has_owners(system(), setup_.names->policies().reset_keeps_owners);
+    net::sent_actors::set_has_owners(system(), true);
   if (owners_.emplace(id, owner{address}).second)
     monitor_group(this->address(), sender);
   return local_actor_id{id};
@@ -169,9 +169,7 @@ caf::result<caf::message> agent_actor::on_call(time_point now, const detail::cal
   if (const auto* feed = std::get_if<session::follow_request>(&call.request)) {
     if (!keep_observer())
       return make_error(errc::not_joined, "the follower's node is not in the cluster");
-    auto wanted = *feed;
-    wanted.keeps_shortcuts = setup_.names->policies().feed_omits_values;
-    node_->followers().next(now, asker.value, wanted);
+    node_->followers().next(now, asker.value, *feed);
     return caf::delegated<caf::message>{};
   }
   return std::get<caf::error>(call.request);

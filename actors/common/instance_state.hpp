@@ -106,9 +106,6 @@ struct durable_start {
   std::chrono::milliseconds reply_patience{};
   /// Whatever durable_options::verify_saves says.
   bool verifies_saves = false;
-  /// As in release_policies.
-  bool app_errors_refuse = true;
-  bool refuses_catch_all = false;
   /// The cluster's feature level, as far as the host has heard.
   std::shared_ptr<std::atomic<std::uint64_t>> level =
     std::make_shared<std::atomic<std::uint64_t>>();
@@ -144,13 +141,6 @@ public:
   [[nodiscard]] bool valid() const { return !is_over() && lease_->valid(); }
   [[nodiscard]] std::chrono::nanoseconds time_left() const;
   [[nodiscard]] stop_reason reason() const { return reason_; }
-  /// The same for the program, which may act on it.
-  [[nodiscard]] stop_reason reveal_reason() {
-    if (reason_ == stop_reason::none)
-      return stop_reason::none;
-    is_reason_revealed_ = true;
-    return reason_; // After the mark, so that `take_back_reason` cannot miss this reader.
-  }
   void retire();
 
   // -- for a durable instance ---------------------------------------------------------------------
@@ -215,16 +205,6 @@ public:
   /// From now on `retire` tells the host. Returns true if it was called before.
   [[nodiscard]] bool adopt(caf::actor_id id);
   void set_reason(stop_reason reason) { reason_ = reason; }
-  /// False: the program has read it, so it stays.
-  [[nodiscard]] bool take_back_reason() {
-    if (is_reason_revealed_)
-      return false;
-    const auto reason = reason_.exchange(stop_reason::none);
-    if (!is_reason_revealed_)
-      return true;
-    reason_ = reason;
-    return false;
-  }
   /// As in actor_type_options. It is set before any hand-over.
   void set_quits_when_ready() { quits_when_ready_ = true; }
   [[nodiscard]] bool quits_when_ready() const { return quits_when_ready_; }
@@ -266,7 +246,6 @@ private:
   std::atomic<int> held_requests_ = 0;
   std::atomic<bool> quits_when_ready_ = false;
   std::atomic<stop_reason> reason_ = stop_reason::none;
-  std::atomic<bool> is_reason_revealed_ = false;
   std::atomic<bool> awaits_replies_ = false;
   std::atomic<job_state> jobs_ = job_state::none;
   std::atomic<bool> retires_ = false;

@@ -114,8 +114,6 @@ public:
   }
   /// Both are times of day.
   void count_alarm(std::uint64_t due_ms, std::uint64_t now_ms);
-  /// True for the first caller only: one instance of a type looks for a catch-all handler.
-  [[nodiscard]] bool claim_catch_all_probe() { return !is_probed_ && !is_probed_.exchange(true); }
 
   // -- slow requests, on any thread ---------------------------------------------------------------
   [[nodiscard]] bool is_slow(const request_times& times) const {
@@ -174,7 +172,6 @@ private:
   const std::string type_;
   const bool durable_;
   const std::chrono::milliseconds slow_after_;
-  std::atomic<bool> is_probed_ = false;
   std::atomic<std::int64_t> waiting_calls_ = 0;
   net::shared_counter refused_messages_;
   net::counter plain_requests_;

@@ -13,7 +13,6 @@
 #include <paxtor/error.hpp>
 
 #include "actors/config/typed_input.hpp"
-#include "actors/config/written_for.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/base/exact_json.hpp"
 #include "libpaxtor/base/json.hpp"
@@ -141,11 +140,6 @@ std::string log_format_fault(const std::string& text) {
            : "'" + text + "' is not a log format: choose text or json";
 }
 
-std::string release_fault(const std::string& text) {
-  const auto policies = policies_for(text);
-  return policies ? std::string{} : policies.why();
-}
-
 using o = node_options;
 
 constexpr std::int64_t in_ms(duration time) {
@@ -261,10 +255,6 @@ constexpr option table[] = {
    defaults{.library = "warn", .owner = "off", .command = "off"}, level_names, level_fault},
   {"log_format", &o::log_format, stay::command, "FORMAT", defaults{"text"},
    "text, or json for one object on each line", log_format_fault},
-  {"written_for", &o::written_for, stay::command, "VERSION", defaults{},
-   "the release whose behavior your program or script expects (default: as in find_package, "
-   "else 0.8)",
-   release_fault},
 };
 
 /// A member that node_options gets does not compile here: give it a row above, then name it.
@@ -274,14 +264,14 @@ constexpr option table[] = {
          insecure, guardian, guardian_program, guardian_awaits, log_level, first_start, token_floor,
          drain_on_sigterm, http_hosts, handle_buffer, move_timeout, tls_crl, require_operator,
          health, min_ttl, max_ttl, state_cache, disk_reserve, log_format, http_calls, http_values,
-         alone, written_for, slow_request, rebalance_after, shutdown_delay] = x;
+         alone, slow_request, rebalance_after, shutdown_delay] = x;
   return std::tie(cluster, name, listen, advertise, http, voters, standby, labels, capacity, ttl,
                   join_timeout, data_dir, memory, history, tls_certificate, tls_key, tls_ca,
                   tls_names, insecure, guardian, guardian_program, guardian_awaits, log_level,
                   first_start, token_floor, drain_on_sigterm, http_hosts, handle_buffer,
                   move_timeout, tls_crl, require_operator, health, min_ttl, max_ttl, state_cache,
-                  disk_reserve, log_format, http_calls, http_values, alone, written_for,
-                  slow_request, rebalance_after, shutdown_delay);
+                  disk_reserve, log_format, http_calls, http_values, alone, slow_request,
+                  rebalance_after, shutdown_delay);
 }
 static_assert(
   std::tuple_size_v<decltype(members_of(std::declval<node_options&>()))> == std::size(table) + 1,

@@ -369,7 +369,6 @@ caf::expected<plan> make_plan(const node_options& options) {
   const auto disk_reserve = parse_bytes(options.disk_reserve);
   result.disk_reserve_bytes = disk_reserve ? *disk_reserve : 0; // off
   result.handle_buffer_bytes = *parse_bytes(options.handle_buffer);
-  result.policies = *policies_for(options.written_for);
   // R5: singletons go to others first.
   if (result.keeps_log())
     result.labels.emplace(registry::votes_label, "yes");

@@ -14,7 +14,6 @@
 
 #include <paxtor/config.hpp>
 
-#include "actors/config/written_for.hpp"
 #include "libpaxtor/paxos/config.hpp"
 #include "libpaxtor/session/wire/lease_options.hpp"
 #include "net/transport/endpoint.hpp"
@@ -62,7 +61,6 @@ struct plan {
   std::uint64_t state_cache_bytes = 0;
   std::uint64_t disk_reserve_bytes = 0;
   std::uint64_t handle_buffer_bytes = 0;
-  release_policies policies;
   /// Null, except in the test kit.
   std::shared_ptr<const simulated_process> simulated;
 

@@ -83,8 +83,6 @@ durable_core::durable_core(durable_actor& self, durable_setup setup,
       level_(start.level),
       reply_patience_(start.reply_patience),
       verifies_saves_(start.verifies_saves || setup_.options->verify_saves),
-      app_errors_refuse_(start.app_errors_refuse),
-      refuses_catch_all_(start.refuses_catch_all),
       mistakes_{net::logger{start.node}, instance_->key(), start.type},
       meter_(start.meters->at(start.type)),
       turns_(*this, instance_of(*instance_, *setup_.options, start)),
@@ -125,7 +123,6 @@ caf::behavior durable_core::own_handlers() {
       timer_ms_ = 0;
       settle();
     },
-    [this](catch_all_probe_atom) { report_catch_all(); },
     [this](actors::has_caller_atom) { run_postponed_function(); },
     [this](actors::time_moved_atom) {
       timer_ms_ = 0;

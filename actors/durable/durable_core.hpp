@@ -38,7 +38,7 @@
 
 namespace paxtor::detail {
 
-/// An instance to itself, and then to its behavior, where only a catch-all takes it.
+/// An instance to its behavior, where only a catch-all takes it.
 using catch_all_probe_atom = atom<"pxCatchAll">;
 
 /// An instance to itself: one of its waiting calls is due.
@@ -189,9 +189,6 @@ private:
   /// Call it in a turn, before the behavior gets a message that has an idempotency key. If there is
   /// a problem, the turn must fail with it.
   [[nodiscard]] std::optional<problem> admit_keyed_message();
-  /// Runs the catch-all, if there is one. So the turn must fail then.
-  [[nodiscard]] std::optional<problem> find_catch_all();
-  void report_catch_all();
   [[nodiscard]] bool invoke_fallback(net::handler_call& call);
   /// Runs a handler that no request has caused. It is recorded if it is slow, because requests wait
   /// behind it.
@@ -289,8 +286,6 @@ private:
   std::shared_ptr<const std::atomic<std::uint64_t>> level_;
   std::chrono::milliseconds reply_patience_;
   bool verifies_saves_;
-  bool app_errors_refuse_;
-  bool refuses_catch_all_;
   actors::mistake_reporter mistakes_;
   std::shared_ptr<actors::type_meter> meter_;
   session::turn_runner turns_;

@@ -158,14 +158,6 @@ result<std::optional<caf::message>> durable_core::call_handler(caf::message valu
 // Such a message has two forms, and a catch-all takes whichever is tried first. CAF tells neither
 // which handlers a behavior has, nor which one has run, and trying both could run a request twice.
 std::optional<problem> durable_core::admit_keyed_message() {
-  if (refuses_catch_all_)
-    return find_catch_all();
-  if (meter_->claim_catch_all_probe())
-    self_->enqueue(net::make_anonymous_element(catch_all_probe_atom::value), self_->context());
-  return std::nullopt;
-}
-
-std::optional<problem> durable_core::find_catch_all() {
   if (catch_all_ == catch_all::unknown) {
     // A catch-all that delegates or makes a promise must not answer the current request.
     const net::hidden_sender hidden{*self_->current_mailbox_element()};
@@ -183,17 +175,6 @@ std::optional<problem> durable_core::find_catch_all() {
   return problem{"a handler for caf::message takes request_once and durable messages away from "
                  "their handlers: move it to self->set_fallback in the type "
                  + mistakes_.type};
-}
-
-void durable_core::report_catch_all() {
-  const auto probe = [this]() -> std::variant<session::call_reply, turn_failure> {
-    if (auto found = find_catch_all())
-      return turn_failure{turn_failure::kind::no_handler, std::move(found->text), errc::none,
-                          "that looks for a catch-all"};
-    return session::call_reply{};
-  };
-  // As a JSON call, because every type undoes those.
-  (void)turns_.on_call({turn_cause::json_call}, probe);
 }
 
 bool durable_core::invoke_fallback(net::handler_call& call) {
@@ -306,7 +287,7 @@ turn_failure durable_core::caught(std::string subject) {
   } catch (const caf::error& error) {
     failure.why = describe(error);
     // Other types end their instance at an exception, as programs of 0.3.0 expect.
-    if (app_code_of(error).empty() || !setup_.options->transactional || !app_errors_refuse_)
+    if (app_code_of(error).empty() || !setup_.options->transactional)
       return failure;
     failure.what = turn_failure::kind::refusal;
     failure.packed = packed(caf::make_message(refusal_ = error));

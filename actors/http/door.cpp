@@ -115,8 +115,7 @@ caf::error door::serve_all(const actors::plan& what) {
   options.room = capacity::for_descriptors(actors::descriptors_beside_links());
   if (what.options.http_calls) {
     max_calls_ = options.room.max_kept();
-    options.keeps_alive = what.policies.keeps_http_connections;
-    options.closes_idle = what.policies.closes_idle_connections;
+    options.keeps_alive = true;
   }
   options.answer = [this](request asked, const responder& client) {
     answer(std::move(asked), client);

@@ -82,7 +82,7 @@ node::node(caf::actor_system& sys, plan what)
       plan_(std::move(what)),
       log_(plan_.options.name),
       peers_(std::make_shared<net::peer_table>()),
-      names_(std::make_shared<name_table>(sys, plan_.handle_buffer_bytes, plan_.policies)),
+      names_(std::make_shared<name_table>(sys, plan_.handle_buffer_bytes)),
       lease_(std::make_shared<detail::lease_view>()),
       meters_(std::make_shared<type_meters>(make_type_meters(sys, plan_.options.slow_request))),
       progress_(std::make_shared<join_progress>()) {}
@@ -427,8 +427,8 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
                              || std::ranges::any_of(setup.info.types, registry::is_rebalance_tag);
   if (hosts_singletons_ && is_rebalanced && setup.info.labels.size() < registry::max_labels)
     setup.info.labels.emplace(registry::build_label, std::to_string(net::build_hash(*sys_)));
-  if (hosts_singletons_ && is_rebalanced && plan_.policies.moves_need_probe
-      && setup.info.labels.size() < registry::max_labels)
+  // A leader of 0.9.0 dials a host before it moves singletons there only if it has this label.
+  if (hosts_singletons_ && is_rebalanced && setup.info.labels.size() < registry::max_labels)
     setup.info.labels.emplace(registry::needs_probe_label, "yes");
   add_interface_tags(*sys_, setup.info.types);
   guardian_ = make_guardian();
@@ -464,11 +464,10 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
     agent_ = net::spawn_own_thread<agent_actor>(*sys_, std::move(setup));
   const session::host_limits limits{.move_timeout = plan_.options.move_timeout,
                                     .capacity = plan_.options.capacity,
-                                    .lease = plan_.leases.ttl - plan_.leases.margin(),
-                                    .offers_are_brief = plan_.policies.offers_are_brief};
+                                    .lease = plan_.leases.ttl - plan_.leases.margin()};
   host_ = net::spawn_own_thread<host_actor>(*sys_, plan_.options.name, unit, limits, lease_, clock_,
                                             names_->poster(), meters_, names_->mailbox_settings(),
-                                            plan_.policies, holders);
+                                            holders);
   names_->resolver(agent_);
   if (plan_.keeps_log())
     if (auto problem = start_voter(seal, can_be_replaced(plan_)))

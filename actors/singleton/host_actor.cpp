@@ -52,7 +52,7 @@ host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_un
                        std::shared_ptr<const message_post> post,
                        std::shared_ptr<const type_meters> meters,
                        std::shared_ptr<const net::mailbox_settings> mailboxes,
-                       release_policies policies, std::shared_ptr<const lock_holders> holders)
+                       std::shared_ptr<const lock_holders> holders)
     : net::own_actor(cfg),
       log_(node),
       unit_(unit),
@@ -60,13 +60,10 @@ host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_un
       durable_start_{std::move(node), {}, std::move(wall_clock)},
       host_(limits, names_of_types(durable_types_)),
       own_messages_patience_(limits.move_timeout / 10),
-      policies_(policies),
       type_options_(net::type_facts<actor_type_options>(home_system())),
       lease_(std::move(lease)),
       mailboxes_(std::move(mailboxes)),
       lock_holders_(std::move(holders)) {
-  durable_start_.app_errors_refuse = policies.app_errors_refuse;
-  durable_start_.refuses_catch_all = policies.refuses_catch_all;
   durable_start_.post = std::move(post);
   durable_start_.on_span = net::type_facts<std::shared_ptr<const span_handler>>(home_system())[{}];
   durable_start_.meters =
@@ -116,8 +113,7 @@ caf::behavior host_actor::make_behavior() {
     },
     [this](const registry::hand_over& order) {
       const auto known = instances_.find(host_.instance_of(order.name, order.grant));
-      const bool may_decline = order.offer.valid() && known != instances_.end()
-                               && (policies_.offers_are_brief || !known->second.state->runs_jobs());
+      const bool may_decline = order.offer.valid() && known != instances_.end();
       host_.on_hand_over(boot_now(), order, may_decline ? cost_of_move(known->second) : "");
       flush();
     },
@@ -273,7 +269,7 @@ void host_actor::on_down(const caf::down_msg& down) {
   const auto& state = *known->second.state;
   const auto unhandled = known->second.limit ? known->second.limit->report_lost() : 0;
   const session::lost_work lost{unhandled + state.lost_by_children(),
-                                waits_for_all_work(known->second)
+                                !state.quits_when_ready()
                                   && (state.had_work() || state.group() != 0)};
   if (mailboxes_ && state.lost_by_children() > 0)
     mailboxes_->on_dropped(
@@ -330,7 +326,7 @@ void host_actor::on_stop(const stop_singletons& order) {
 
 void host_actor::tick() {
   const auto now = boot_now();
-  if (lease_ && policies_.drain_watches_lease)
+  if (lease_)
     host_.on_lease(now, std::chrono::floor<duration>(std::chrono::nanoseconds{lease_->left_ns()}));
   host_.tick(now);
   flush();
@@ -513,11 +509,6 @@ void host_actor::carry_out(const session::host_output::declined& output) {
     known->second.state->allow_jobs();
     known->second.own_messages_until.reset();
     known->second.work = 0;
-    // An instance that has seen its reason may have ended its work for good, so it must not stay.
-    // One with a job moves as in a drain, which waits for that job.
-    auto& state = *known->second.state;
-    if (!policies_.offers_are_brief && (state.runs_jobs() || !state.take_back_reason()))
-      return host_.on_hand_over(boot_now(), {output.name, output.grant, stop_reason::move}, {});
     log_.info("a move of the automatic rebalance is called off",
               {{"name", output.name.text()}, {"why", output.reason}});
   }
@@ -548,7 +539,7 @@ void host_actor::carry_out(const session::host_output::restarted& output) {
 }
 
 void host_actor::carry_out(const session::host_output::handing_over& output) {
-  if (output.instance.valid() && !(output.is_offered && policies_.offers_are_brief))
+  if (output.instance.valid() && !output.is_offered)
     instances_.at(output.instance).state->set_reason(output.reason);
   log_.info("handing over singleton", {{"name", output.name.text()},
                                        {"token", output.grant.value},

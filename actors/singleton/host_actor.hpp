@@ -26,7 +26,6 @@
 #include "actors/common/instance_state.hpp"
 #include "actors/common/local_messages.hpp"
 #include "actors/common/lock_holders.hpp"
-#include "actors/config/written_for.hpp"
 #include "actors/durable/durable_types.hpp"
 #include "actors/durable/save_messages.hpp"
 #include "actors/singleton/activity_window.hpp"
@@ -126,7 +125,7 @@ public:
              std::shared_ptr<const message_post> post = nullptr,
              std::shared_ptr<const type_meters> meters = nullptr,
              std::shared_ptr<const net::mailbox_settings> mailboxes = nullptr,
-             release_policies policies = {}, std::shared_ptr<const lock_holders> holders = nullptr);
+             std::shared_ptr<const lock_holders> holders = nullptr);
 
   caf::behavior make_behavior() override;
   void on_exit() override;
@@ -232,9 +231,6 @@ private:
   void survey(const instance& running, bool is_for_hand_over, int pass = 1);
   void on_surveyed(local_actor_id id, bool is_for_hand_over, int pass, net::work_kinds work);
   void report_activity(const instance& running, bool active);
-  /// False if its type, or the program's release, says that only its mailbox and owed replies
-  /// count.
-  [[nodiscard]] bool waits_for_all_work(const instance& running) const;
   /// Takes the result of a survey, and adds and removes what the instance's rule says.
   [[nodiscard]] net::work_kinds work_that_counts(const instance& running,
                                                  net::work_kinds found) const;
@@ -292,7 +288,6 @@ private:
   durable_start durable_start_;
   session::host host_;
   duration own_messages_patience_;
-  const release_policies policies_;
   const std::map<std::string, actor_type_options> type_options_;
   /// The latest overflow that no end of a singleton has told, and when it was reported.
   std::string late_overflow_;

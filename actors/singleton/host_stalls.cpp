@@ -121,8 +121,7 @@ void host_actor::look_for_stall(instance& running) {
     const bool awaits = !early->in_child && is_blocked;
     const auto now = boot_now();
     host_.on_stalled(now, local_actor_id{running.actor->id()},
-                     now - std::chrono::seconds{early->seconds},
-                     awaits && policies_.passivation_ends_await);
+                     now - std::chrono::seconds{early->seconds}, awaits);
   }
   const auto stall = stall_of(running, passes_until_stalled);
   const bool was_stalled = std::exchange(running.is_stalled, stall.has_value());

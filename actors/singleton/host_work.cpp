@@ -16,7 +16,6 @@
 #include "actors/singleton/host_actor.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "net/caf/runtime/type_facts.hpp"
-#include "net/caf/runtime/version.hpp"
 
 void paxtor::detail::note_options(caf::actor_system_config& cfg, const std::string& name,
                                   actor_type_options options) {
@@ -100,10 +99,7 @@ bool holds_lock(const lock_holders& holders, const caf::abstract_actor& actor) {
 std::string host_actor::cost_of_move(const instance& running) const {
   if (running.state->runs_jobs())
     return job_runs_text;
-  const bool holds =
-    lock_holders_
-    && (policies_.offers_are_brief ? holds_lock(*lock_holders_, *running.actor->get())
-                                   : lock_holders_->contains(running.actor->id()));
+  const bool holds = lock_holders_ && holds_lock(*lock_holders_, *running.actor->get());
   return holds ? "it or one of its children holds a lock" : "";
 }
 
@@ -113,17 +109,16 @@ void host_actor::survey(const instance& running, bool is_for_hand_over, int pass
   const bool is_patient = boot_now() < running.own_messages_until.value_or(time_point::min())
                           && (alarm_ms == 0 || alarm_ms > durable_start_.clock->now_ms());
   work_survey::ask(std::make_shared<work_survey>(address(), running.actor->id(), is_for_hand_over,
-                                                 pass, waits_for_all_work(running)),
+                                                 pass, !running.state->quits_when_ready()),
                    *running.actor->get(), !is_for_hand_over || is_patient);
 }
 
 void host_actor::carry_out(const session::host_output::check_idle& output) {
   const auto& running = instances_.at(output.instance);
   const bool active =
-    running.traffic->is_active(running.actor)
-    || (policies_.subscription_is_activity && has_subscription(*running.actor->get()));
+    running.traffic->is_active(running.actor) || has_subscription(*running.actor->get());
   // A survey wakes the actors, so only the check that would passivate them makes one.
-  if (!active && output.is_last && waits_for_all_work(running))
+  if (!active && output.is_last && !running.state->quits_when_ready())
     survey(running, false);
   else
     report_activity(running, active);
@@ -189,26 +184,16 @@ void host_actor::on_surveyed(local_actor_id id, bool is_for_hand_over, int pass,
                             std::exchange(running.surveyed_round, std::nullopt).value_or(0));
 }
 
-bool host_actor::waits_for_all_work(const instance& running) const {
-  return policies_.waits_for_all_work && !running.state->quits_when_ready();
-}
-
 net::work_kinds host_actor::work_that_counts(const instance& running, net::work_kinds found) const {
   namespace kind = net::work_kind;
   const auto owed = running.traffic->has_open_requests() ? kind::owed_replies : 0;
-  if (waits_for_all_work(running)) {
+  if (!running.state->quits_when_ready()) {
     // Behind the survey, a message from a handle is either skipped, or has come by a passage.
     const bool has_skipped = running.limit && running.limit->has_unhandled();
     return found | owed | (has_skipped ? kind::skipped_messages : 0);
   }
-  // R20: these may wait for a reply after their exit message, when no passage can help any more.
-  const bool is_held_back =
-    (running.state->quits_when_ready() || running.durable) && running.state->has_held_requests();
-  // CAF 1.x shows no owed reply, so 0.5.0 assumed one behind each request of an instance with
-  // callers.
-  const bool may_owe = !running.state->quits_when_ready() && net::caf_version >= 10000
-                       && running.traffic->requests() > 0 && (found & kind::own_requests) != 0;
-  return owed | (is_held_back || may_owe ? kind::own_requests : 0);
+  // R20: it may wait for a reply after its exit message, when no passage can help any more.
+  return owed | (running.state->has_held_requests() ? kind::own_requests : 0);
 }
 
 std::string host_actor::describe_work(const instance& running) const {

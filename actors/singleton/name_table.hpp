@@ -23,7 +23,6 @@
 #include <paxtor/message_type.hpp>
 
 #include "actors/common/instance_state.hpp"
-#include "actors/config/written_for.hpp"
 #include "actors/singleton/proxy_state.hpp"
 #include "net/telemetry/log.hpp"
 
@@ -55,13 +54,11 @@ using proxy_news_atom = detail::atom<"pxProxies">;
 class name_table : public std::enable_shared_from_this<name_table> {
 public:
   /// `buffer_bytes`: how much may wait in each proxy.
-  explicit name_table(caf::actor_system& sys, std::uint64_t buffer_bytes = std::uint64_t{16} << 20,
-                      release_policies policies = {})
-      : sys_(sys), buffer_bytes_(buffer_bytes), policies_(policies) {}
+  explicit name_table(caf::actor_system& sys, std::uint64_t buffer_bytes = std::uint64_t{16} << 20)
+      : sys_(sys), buffer_bytes_(buffer_bytes) {}
 
   [[nodiscard]] caf::actor_system& system() const { return sys_; }
   [[nodiscard]] std::uint64_t buffer_bytes() const { return buffer_bytes_; }
-  [[nodiscard]] const release_policies& policies() const { return policies_; }
 
   /// The handle for this name, type, arguments and interface: the one that exists, or a new one.
   [[nodiscard]] caf::strong_actor_ptr handle(const term& name, const registry::singleton_spec& spec,
@@ -148,7 +145,6 @@ private:
 
   caf::actor_system& sys_;
   const std::uint64_t buffer_bytes_;
-  const release_policies policies_;
   /// Guards the two limiters, and nothing else.
   std::mutex log_mutex_;
   net::log_limiter dropped_log_;

@@ -67,8 +67,7 @@ proxy_state::proxy_state(term name, registry::singleton_spec spec, std::set<std:
     : name_(std::move(name)),
       spec_(std::move(spec)),
       interface_(std::move(interface)),
-      table_(std::move(table)),
-      is_sender_of_replies_(table_->policies().handle_is_sender) {}
+      table_(std::move(table)) {}
 
 proxy_state::~proxy_state() {
   set_waiting_bytes(0);
@@ -290,7 +289,7 @@ void proxy_state::let_pass(session::passage_for senders) {
     return held_ && ++offered <= messages_per_part
            && pass_waiting(held_.get(), message.element, message.bytes);
   };
-  auto passed = waiting_.let_pass(is_admitted, pass_on, table_->policies().handle_is_one_queue);
+  auto passed = waiting_.let_pass(is_admitted, pass_on);
   for (const auto& message : passed)
     set_waiting_bytes(waiting_bytes_ - message.bytes);
   asked_ = asked_ && !waiting_.empty();

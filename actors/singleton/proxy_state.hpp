@@ -181,7 +181,7 @@ private:
       return true;
     if (!by_ && net::has_ended(to))
       return false; // The news of it is on its way.
-    if (is_sender_of_replies_ && !net::is_call(*what))
+    if (!net::is_call(*what))
       expect_reply(*what, *to);
     if (by_)
       return pass_by_link(to, what, context, bytes, has_waited);
@@ -222,7 +222,6 @@ private:
   const registry::singleton_spec spec_;
   const std::set<std::string> interface_;
   const std::shared_ptr<name_table> table_;
-  const bool is_sender_of_replies_;
 
   /// Set only under mutex_, cleared by anybody. Owned by `held_`.
   std::atomic<caf::actor_control_block*> target_{nullptr};

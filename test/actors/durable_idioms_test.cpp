@@ -125,22 +125,7 @@ TEST_CASE_FIXTURE(sum_stage, "durable idioms: a fallback does not get the key th
   CHECK(value() == 100);
 }
 
-TEST_CASE_FIXTURE(sum_stage, "durable idioms: an earlier program's catch-all is only reported") {
-  target = voter.api.name("quits", "catch-all");
-  const auto context = context_of(target);
-  ask_once(caf::put_atom_v);
-  ask_once(caf::put_atom_v);
-  CHECK(value() == 20); // The probe's change is undone.
-  CHECK(context_of(target).token() == context.token());
-  REQUIRE(eventually([&] { return failures_of("quits").count == 1; }));
-  CHECK(failures_of("quits").last.find("move it to self->set_fallback") != std::string::npos);
-}
-
-TEST_CASE_FIXTURE(sum_stage, "durable idioms: from 0.7 on no message succeeds in a catch-all") {
-  auto options = cluster.client_options("strict");
-  options.written_for = "0.7";
-  auto& strict = cluster.add(options);
-  drain();
+TEST_CASE_FIXTURE(sum_stage, "durable idioms: no message succeeds in a catch-all") {
   for (const auto* habit : {"returns", "returns", "promises", "quits", "throws"}) {
     CAPTURE(habit);
     target = voter.api.name(habit, "catch-all");
@@ -154,7 +139,7 @@ TEST_CASE_FIXTURE(sum_stage, "durable idioms: from 0.7 on no message succeeds in
   ask_once(caf::add_atom_v);
   CHECK(value() == 1);
   REQUIRE(run([&](sum_ptr self) {
-    self->send_durably(strict.api.name("receiver", "catch-all"), caf::put_atom_v);
+    self->send_durably(host.api.name("receiver", "catch-all"), caf::put_atom_v);
   }));
   target = voter.api.name("receiver", "catch-all");
   CHECK(eventually([&] { return failures_of("receiver").count >= 2; })); // Its sender keeps it.

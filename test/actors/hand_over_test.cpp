@@ -188,13 +188,8 @@ TEST_CASE_FIXTURE(deploy, "hand-over: a child may await its own singleton") {
 }
 
 TEST_CASE_FIXTURE(deploy, "hand-over: a passage takes all earlier one-way messages along") {
-  std::string release;
-  SUBCASE("of each sender") {}
-  SUBCASE("of its own sender, in a program of 0.7") {
-    release = "0.7";
-  }
   drain();
-  auto& leaver = add_host("leaver", [&](auto& options) { options.written_for = release; });
+  auto& leaver = add_host("leaver");
   const auto handle = leaver.api.name("k", "puppet");
   const auto token = context_of(handle).token();
   const auto child = child_of(handle);
@@ -221,12 +216,10 @@ TEST_CASE_FIXTURE(deploy, "hand-over: a passage takes all earlier one-way messag
             call("k", "puppet", note('b'), [](self_ptr) {})(self);
             tell(handle, note('c'));
           }).ok());
-  await_jobs(many + (release.empty() ? 3 : 2));
+  await_jobs(many + 3);
   slow.open();
   await_jobs(many + 5);
-  CHECK(seen
-        == (release.empty() ? "w old, a old, b old, x new, c new, "
-                            : "a old, b old, w new, x new, c new, "));
+  CHECK(seen == "w old, a old, b old, x new, c new, ");
 }
 
 TEST_CASE_FIXTURE(deploy, "hand-over: quits_when_ready ignores its own open requests") {
@@ -268,29 +261,6 @@ TEST_CASE_FIXTURE(deploy, "hand-over: quits_when_ready waits for a held request"
   await_jobs(1);
 }
 
-TEST_CASE_FIXTURE(deploy, "hand-over: a program of 0.5 does not wait for its own requests") {
-  drain();
-  auto& old = add_host("old", [](auto& options) { options.written_for = "0.5"; });
-  paxtor::name_options options;
-  SUBCASE("in a move") {}
-  SUBCASE("in a passivation") {
-    options.idle_timeout = 50ms;
-  }
-  const gate never;
-  // One-way, because with CAF 1.x that release waited in an instance that has had a request.
-  tell(voter.api.name("k", "puppet", {}, options), [&](self_ptr self) {
-    self
-      ->request(self->spawn<caf::detached + caf::hidden>(puppet), caf::infinite, caf::get_atom_v,
-                message_for(never.wait()))
-      .then([](bool) {});
-    self->attach_functor([this] { ++jobs; });
-  });
-  never.await_arrival();
-  auto left = options.idle_timeout ? std::future<errc>{} : leave(old, 2 * patience);
-  await_jobs(1);
-  CHECK((left.valid() ? left : left = leave(old)).get() == errc::none);
-}
-
 TEST_CASE_FIXTURE(deploy, "hand-over: the exit message comes within the grace period") {
   drain();
   auto& leaver = add_host("leaver", [](auto& options) { options.labels = {"disk=ssd"}; });
@@ -313,17 +283,10 @@ TEST_CASE_FIXTURE(deploy, "hand-over: the exit message comes within the grace pe
 
 TEST_CASE("passivation: it ends an await that never returns, and no slow backlog") {
   nodes cluster{1};
-  const auto add_host = [&](const std::string& release) {
-    auto options = cluster.client_options("host-" + release);
-    options.move_timeout = 2s;
-    options.written_for = release;
-    options.labels = {"release=" + release};
-    return [&api = cluster.add(options).api, release](const std::string& key) {
-      return api.name(key, "puppet", {}, {.labels = {{"release", release}}});
-    };
-  };
-  const auto today = add_host("0.9");
-  const auto earlier = add_host("0.8");
+  auto options = cluster.client_options("host");
+  options.move_timeout = 2s;
+  const auto& api = cluster.add(options).api;
+  const auto name = [&](const std::string& key) { return api.name(key, "puppet"); };
   const auto retire = [](self_ptr self) { paxtor::singleton_context::of(self).retire(); };
   const auto await = [](step work) {
     return [work = std::move(work)](self_ptr self) {
@@ -345,23 +308,21 @@ TEST_CASE("passivation: it ends an await that never returns, and no slow backlog
               retire(self);
             }).ok());
   };
-  begin(earlier("waits"), await(late.wait()));
-  begin(today("series"), await([](self_ptr) { std::this_thread::sleep_for(100ms); }), 70);
-  begin(today("blocks"), late.wait());
-  const auto stuck = today("stuck");
+  begin(name("series"), await([](self_ptr) { std::this_thread::sleep_for(100ms); }), 70);
+  begin(name("blocks"), late.wait());
+  const auto stuck = name("stuck");
   const auto first = stage::context_of(stuck);
   begin(stuck, await(late.wait()));
   REQUIRE(eventually([&] { return !first.valid(); }));
   CHECK(stage::context_of(stuck).token() > first.token());
   REQUIRE(eventually([&] { return jobs == 1; }));
   late.open();
-  CHECK(eventually([&] { return jobs == 3; }));
+  CHECK(eventually([&] { return jobs == 2; }));
 }
 
 TEST_CASE("hand-over: the exit message comes although the voters have stopped first") {
   nodes cluster{3, 20s};
   auto options = cluster.client_options("host");
-  options.written_for = "0.9";
   auto& host = cluster.add(options);
   const gate never;
   std::atomic<int> saves = 0;

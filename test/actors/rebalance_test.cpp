@@ -46,11 +46,6 @@ caf::behavior with_jobs(paxtor::durable<int>* self) {
 
 /// The voter "a" hosts one singleton. It must move as soon as a host joins that does not vote.
 struct scale_out {
-  explicit scale_out(std::string written_for = "0.9", std::chrono::milliseconds limit = 30s)
-      : release(std::move(written_for)), move_timeout(limit) {}
-
-  const std::string release;
-  const std::chrono::milliseconds move_timeout;
   const std::string address = "127.0.0.1:" + std::to_string(free_ports(1).front());
   paxtor::node_options options{.name = "a", .listen = address, .voters = {"a=" + address}};
   nodes cluster{0};
@@ -59,8 +54,7 @@ struct scale_out {
     options.memory = options.first_start = true;
     options.guardian = false;
     options.rebalance_after = 50ms;
-    options.written_for = release;
-    options.move_timeout = move_timeout;
+    options.move_timeout = 30s;
     return cluster.add(options);
   }();
   caf::actor handle = voter.api.name("k", "with-jobs");
@@ -157,72 +151,6 @@ TEST_CASE_FIXTURE(scale_out, "R22: an instance stays while a move would cost it 
   CHECK(first.reason() == paxtor::stop_reason::none);
   slow.open();
   CHECK(comes_to_move());
-  CHECK(*runs == 1);
-}
-
-TEST_CASE("R22: up to 0.8, an instance that has read its reason moves, and another one declines") {
-  scale_out old{"", 4s};
-  const gate slow;
-  tell(old.handle, [&](self_ptr self) {
-    self
-      ->request(self->spawn<caf::detached + caf::hidden>(puppet), caf::infinite, caf::get_atom_v,
-                message_for(slow.wait()))
-      .then([](bool) {});
-  });
-  slow.await_arrival();
-  old.add_host();
-  REQUIRE(old.comes_to_say("it waits for a reply"));
-  // The next offer sets it again, and the instance reads it before that one is called off.
-  REQUIRE(eventually([&] { return old.first.reason() == paxtor::stop_reason::move; }));
-  CHECK(old.comes_to_move());
-}
-
-TEST_CASE("R22: up to 0.8, neither a long job nor the lock of a child keeps an instance") {
-  scale_out old{"", 4s};
-  const gate slow;
-  caf::actor child;
-  SUBCASE("a job") {
-    tell(old.handle, [&](self_ptr self) {
-      dynamic_cast<paxtor::durable<int>&>(*self).run_job("step", message_for(slow.wait()));
-    });
-    slow.await_arrival();
-  }
-  SUBCASE("the lock of a child") {
-    std::atomic<bool> is_held = false;
-    child = child_of(old.handle);
-    tell(child, [&](self_ptr self) {
-      old.voter.api.lock(self, "door").then([&](const paxtor::grant&) { is_held = true; });
-    });
-    REQUIRE(eventually([&] { return is_held.load(); }));
-  }
-  old.add_host();
-  CHECK(old.comes_to_move());
-  slow.open();
-}
-
-TEST_CASE("R22: up to 0.8, a move waits for a reply") {
-  scale_out old{"", 10min};
-  const gate slow;
-  const auto runs = std::make_shared<std::atomic<int>>();
-  const step work = [runs, held = slow.wait()](self_ptr self) { ++*runs, held(self); };
-  tell(old.handle, [&](self_ptr self) {
-    self
-      ->request(self->spawn<caf::detached + caf::hidden>(puppet), caf::infinite, caf::get_atom_v,
-                message_for(work))
-      .then([](bool) {});
-  });
-  slow.await_arrival();
-  old.add_host();
-  const caf::scoped_actor self{*old.voter.sys};
-  const auto is_waiting = [&] {
-    const auto report = wait<paxtor::lock_report>(old.voter.api.why(self, "k")).value;
-    return nlohmann::json(report).dump().find("hand-over waits for a reply") != std::string::npos;
-  };
-  REQUIRE(eventually(is_waiting));
-  std::this_thread::sleep_for(3s); // A brief offer is declined after 2.5 s.
-  CHECK(is_waiting());
-  slow.open();
-  CHECK(old.comes_to_move());
   CHECK(*runs == 1);
 }
 

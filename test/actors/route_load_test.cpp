@@ -53,10 +53,8 @@ void send_as_burst(site& sender, const std::function<void()>& send) {
 
 /// The caller does not listen, and has wires to "desk" and "back". "desk" has one to "back".
 struct distant_members {
-  explicit distant_members(std::chrono::milliseconds ttl = 60s, const char* written_for = "")
-      : cluster{1, ttl}, caller{&cluster, "caller", false, [=](auto& options) {
-                                  options.written_for = written_for;
-                                }} {
+  explicit distant_members(std::chrono::milliseconds ttl = 60s)
+      : cluster{1, ttl}, caller{&cluster, "caller", false} {
     journal::clear();
     REQUIRE(answers(caller.named("desk")));
     REQUIRE(answers(caller.named("back")));
@@ -189,15 +187,6 @@ TEST_CASE("R19: the log and why name an owner that nobody can reach after a rese
   });
   CHECK(log.find(id, log.find("nobody can reach a lock owner")) != std::string::npos);
   CHECK_FALSE(journal::has("owner ended"));
-}
-
-TEST_CASE("R19: in a program for 0.6, such an owner ends") {
-  distant_members all{8s, "0.6.0"};
-  REQUIRE(
-    ask<parcel>(all.caller.named("back"), parcel{"enlist", {}, "owner", all.lock_owner()}).ok());
-  all.line.reset();
-  REQUIRE(eventually([&] { return answers(all.caller.named("back")); }));
-  CHECK(journal::awaits("owner ended"));
 }
 
 TEST_CASE_FIXTURE(distant_members,

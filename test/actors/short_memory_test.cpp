@@ -123,11 +123,10 @@ outcome<std::string> ask(const caf::actor& whom) {
 }
 
 struct world {
-  explicit world(const char* written_for = "", const char* handle_buffer = "16MiB")
+  explicit world(const char* handle_buffer = "16MiB")
       : host([&]() -> node& {
           REQUIRE(added);
           auto options = cluster.client_options("host");
-          options.written_for = written_for;
           options.handle_buffer = handle_buffer;
           return cluster.add(options);
         }()) {}
@@ -184,9 +183,8 @@ TEST_CASE_FIXTURE(world, "R21: a host with a nearly full cache takes a small bac
   gauge::read_from(nullptr);
 }
 
-TEST_CASE("R21: for a program of 0.5, handle_buffer limits large local messages") {
-  CHECK(world{"0.5.0", "1MiB"}.local_requests_taken() == doctest::Approx(56).epsilon(0.05));
-  CHECK(world{"0.6.0", "1MiB"}.local_requests_taken() == 100);
+TEST_CASE("R21: handle_buffer does not limit large local messages") {
+  CHECK(world{"1MiB"}.local_requests_taken() == 100);
 }
 
 TEST_CASE_FIXTURE(world, "R21: the backlog of a grandchild counts for its key, until it is done") {

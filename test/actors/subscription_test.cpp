@@ -300,28 +300,6 @@ TEST_CASE_FIXTURE(reader_stage, "subscription: an instance at either end of one 
   CHECK(eventually([&] { return context.reason() == paxtor::stop_reason::idle; }));
 }
 
-TEST_CASE_FIXTURE(reader_stage, "subscription: a program of 0.7 passivates both ends of one") {
-  drain();
-  auto options = cluster.client_options("old");
-  options.written_for = "0.7";
-  auto& old = cluster.add(options);
-  const auto topic = old.api.name("topic", "publisher", {}, {.idle_timeout = 500ms});
-  SUBCASE("the topic") {
-    const caf::scoped_actor self{*old.sys};
-    paxtor::subscribe(self, topic, 1h);
-    CHECK(heard.gets("asked", 4)); // Only a new instance causes a request.
-  }
-  SUBCASE("the subscriber") {
-    paxtor::singleton_context context;
-    REQUIRE(ask(old.api.name("k", "puppet", {}, {.idle_timeout = 1s}), [&](self_ptr self) {
-              paxtor::subscribe(self, old.api.name("quiet", "moody-publisher"), 1h);
-              context = paxtor::singleton_context::of(self);
-            }).ok());
-    CHECK(eventually([&] { return context.reason() == paxtor::stop_reason::idle; }));
-  }
-  old.api.leave();
-}
-
 TEST_CASE_FIXTURE(reader_stage, "subscription: many back off from a closed topic, and warn once") {
   const caf::scoped_actor self{*voter.sys};
   const auto began = std::chrono::steady_clock::now();

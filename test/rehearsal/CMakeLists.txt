@@ -2,7 +2,7 @@
 if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
   cmake_minimum_required(VERSION 3.25)
   project(rehearsal LANGUAGES CXX)
-  find_package(paxtor REQUIRED)
+  find_package(paxtor 0.9 REQUIRED)
   find_program(program paxtor REQUIRED NO_DEFAULT_PATH
                PATHS "${paxtor_DIR}/../../../bin" "${paxtor_DIR}/../../../../bin")
   set(release ${paxtor_VERSION})
@@ -18,13 +18,6 @@ target_include_directories(paxtor-rehearsal PRIVATE ../..)
 target_link_libraries(paxtor-rehearsal PRIVATE paxtor::paxtor)
 # CAF 1.x deprecates send and request, and 0.17 has nothing else.
 target_compile_options(paxtor-rehearsal PRIVATE -Wno-deprecated-declarations)
-target_compile_definitions(paxtor-rehearsal PRIVATE HAS_RELEASE_0_6=$<VERSION_GREATER_EQUAL:${release},0.6>
-                                                    HAS_RELEASE_0_7=$<VERSION_GREATER_EQUAL:${release},0.7>
-                                                    HAS_RELEASE_0_8=$<VERSION_GREATER_EQUAL:${release},0.8>
-                                                    HAS_RELEASE_0_9=$<VERSION_GREATER_EQUAL:${release},0.9>)
-if(release VERSION_GREATER_EQUAL 0.9)
-  target_compile_definitions(paxtor-rehearsal PRIVATE PAXTOR_REQUESTED_RELEASE=9)
-endif()
 file(GENERATE OUTPUT "${PROJECT_BINARY_DIR}/rehearsal.json" CONTENT
      "{\"release\": \"${release}\", \"paxtor\": \"${program}\", \"service\": \"$<TARGET_FILE:paxtor-rehearsal>\"}\n")
 if(PROJECT_NAME STREQUAL "rehearsal")

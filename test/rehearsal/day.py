@@ -49,10 +49,6 @@ def other_than(host: str) -> str:
     return STEADY_HOSTS[(HOSTS.index(host) - 1) % len(STEADY_HOSTS)]
 
 
-def can_wait(build: dict[str, str]) -> bool:
-    return tuple(map(int, build["release"].split(".")[:2])) >= (0, 9)
-
-
 def plan(options: Namespace) -> list[tuple[str, str]]:
     """The events, each with its host. The deploys roll through the hosts, and the seed places the rest."""
     chance = random.Random(options.seed)
@@ -69,8 +65,7 @@ def plan(options: Namespace) -> list[tuple[str, str]]:
 class Day:
     def __init__(self, options: Namespace) -> None:
         self.options = options
-        self.parts = [part for part in PARTS if part not in options.without
-                      and (part != "queue" or can_wait(options.build))]
+        self.parts = [part for part in PARTS if part not in options.without]
         self.chance = random.Random(options.seed)
         self.network = Network(options.round_trip)
         self.writer = os.open("ledger", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
@@ -174,7 +169,7 @@ class Day:
         pids = {name: self.nodes.start(name, build) for name, build in builds.items()}
         for name in pids:
             if name in HOSTS and "http" in self.parts:
-                self.pool.add(self.nodes.process_name(name), HTTP_PORTS[name], can_wait(builds[name]))
+                self.pool.add(self.nodes.process_name(name), HTTP_PORTS[name])
         self.require(f"{', '.join(pids)} had joined", lambda: all(
             name in VOTERS or self.ledger.progress["joined", str(pid)] for name, pid in pids.items()))
 

@@ -23,7 +23,6 @@ LEAST_WAIT = 0.85
 class Server:
     process: str
     port: int
-    can_wait: bool
     is_ready: bool = False
     idle: list[HTTPConnection] = field(default_factory=list)
 
@@ -38,9 +37,9 @@ class Pool:
         self._servers: dict[int, Server] = {}
         self._lock = threading.Lock()
 
-    def add(self, process: str, port: int, can_wait: bool) -> None:
+    def add(self, process: str, port: int) -> None:
         """Replaces the server that had this port. Nobody tells the pool when a server stops."""
-        server = Server(process, port, can_wait)
+        server = Server(process, port)
         with self._lock:
             self._servers[port] = server
         threading.Thread(target=self._probe, args=[server], daemon=True).start()
@@ -68,8 +67,7 @@ class Pool:
         """Nothing is sent yet, so a closed or refused connection is no failure."""
         while True:
             with self._lock:
-                ready = [server for server in self._servers.values()
-                         if server.is_ready and (server.can_wait or not must_wait)]
+                ready = [server for server in self._servers.values() if server.is_ready]
                 server = random.choice(ready) if ready else None
                 while server and server.idle:
                     connection = server.idle.pop()
@@ -134,8 +132,6 @@ class Pool:
             match status, answer:
                 case 200, {"outcome": "done", "reply": str(task)}:
                     self._write("took", name, task)
-                    # A host before 0.9.0 cannot wait, and answers with no task.
-                    time.sleep(0 if task else CALL_SECONDS)
                     return
                 case (412, {"outcome": "not_done", "code": "timed_out"}) | (504, {"outcome": "unknown"}):
                     if time.monotonic() - began < LEAST_WAIT * seconds:

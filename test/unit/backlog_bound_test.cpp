@@ -16,16 +16,13 @@ constexpr backlog_allowance scarce{mib};
 constexpr backlog_allowance exhausted{0};
 
 TEST_CASE("with the default handle_buffer, only memory limits a mailbox") {
-  for (const bool is_exact : {false, true}) {
-    const backlog_bound bound{default_handle_buffer, is_exact};
-    CHECK_FALSE(bound.counts_local_content());
-    CHECK_FALSE(bound.buffer_is_full(true, 10'000 * mib));
-    CHECK(bound.mailbox_fits(ample, true, 10'000 * mib));
-    CHECK(bound.mailbox_fits(scarce, true, mib - 1));
-    CHECK_FALSE(bound.mailbox_fits(scarce, true, mib));
-    CHECK(bound.mailbox_fits(exhausted, true, 0));
-    CHECK_FALSE(bound.mailbox_fits(exhausted, true, 1));
-  }
+  const backlog_bound bound;
+  CHECK_FALSE(bound.buffer_is_full(true, 10'000 * mib));
+  CHECK(bound.mailbox_fits(ample, true, 10'000 * mib));
+  CHECK(bound.mailbox_fits(scarce, true, mib - 1));
+  CHECK_FALSE(bound.mailbox_fits(scarce, true, mib));
+  CHECK(bound.mailbox_fits(exhausted, true, 0));
+  CHECK_FALSE(bound.mailbox_fits(exhausted, true, 1));
 }
 
 TEST_CASE("a lowered handle_buffer limits each mailbox, and a raised one makes room") {
@@ -35,7 +32,6 @@ TEST_CASE("a lowered handle_buffer limits each mailbox, and a raised one makes r
   CHECK_FALSE(lowered.buffer_is_full(false, 64 * mib - 1));
   CHECK(lowered.buffer_is_full(false, 64 * mib));
   CHECK_FALSE(lowered.mailbox_fits(scarce, true, mib));
-  CHECK_FALSE(lowered.counts_local_content());
 
   const backlog_bound raised{32 * mib};
   CHECK_FALSE(raised.buffer_is_full(true, 10'000 * mib));
@@ -45,13 +41,6 @@ TEST_CASE("a lowered handle_buffer limits each mailbox, and a raised one makes r
   CHECK(raised.handle_fits(scarce, 20 * mib));
   CHECK_FALSE(raised.mailbox_fits(exhausted, true, 1));
   CHECK_FALSE(raised.handle_fits(exhausted, mib));
-}
-
-TEST_CASE("for a program of 0.5, a raised handle_buffer is a limit too") {
-  const backlog_bound bound{32 * mib, true};
-  CHECK(bound.counts_local_content());
-  CHECK_FALSE(bound.buffer_is_full(true, 128 * mib - 1));
-  CHECK(bound.buffer_is_full(true, 128 * mib));
 }
 
 TEST_CASE("when only the reserve is left, all handles count as one") {

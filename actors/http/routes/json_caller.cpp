@@ -159,8 +159,6 @@ json_caller::json_caller(net::event_loop& loop, cluster api, std::size_t max_cal
       api_(std::move(api)),
       requests_(loop, api_),
       shares_(max_calls),
-      sheds_without_key_(
-        detail::call_sender::node_of(api_)->names().policies().sheds_calls_without_key),
       forget_handles_(loop, [this] { handles_.clear(); }) {}
 
 void json_caller::call(json_request request, result_handler on_result,
@@ -334,10 +332,8 @@ caf::actor json_caller::handle_of(const std::string& type, const key& name) {
 
 void json_caller::send_try(call_id id) {
   auto& open = calls_.at(id);
-  const bool has_key = !open.request.idempotency_key.empty();
-  const auto deadline = has_key || sheds_without_key_
-                          ? session::call_deadline{open.tries.deadline(), !has_key}
-                          : session::call_deadline{};
+  const session::call_deadline deadline{open.tries.deadline(),
+                                        open.request.idempotency_key.empty()};
   open.last_try = requests_.send(open.singleton, open.message, {deadline, open.notes},
                                  [this, id](const caf::message& reply) { on_reply(id, reply); });
 }

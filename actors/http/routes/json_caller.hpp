@@ -106,7 +106,6 @@ private:
   const cluster api_;
   loop_requests requests_;
   call_shares shares_;
-  bool sheds_without_key_;
   bool ends_waits_ = false;
   std::map<call_id, open_call> calls_;
   call_id last_id_ = 0;

@@ -57,8 +57,6 @@ struct service {
   descriptor_room descriptors{net::descriptor_limit()};
   /// False: each connection ends with its first response.
   bool keeps_alive = false;
-  /// False: an idle connection stays, also if its place or its descriptor is needed.
-  bool closes_idle = true;
   /// The node stops, so each response ends its connection.
   bool announces_close = false;
 };

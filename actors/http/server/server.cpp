@@ -164,9 +164,7 @@ bool server::accept_one() {
 }
 
 bool server::has_room() const {
-  // A new client would wait for ever if no idle connection may give way.
-  return clients_.size() < options_.room.max_sockets()
-         && (options_.descriptors.may_open() || !options_.closes_idle);
+  return clients_.size() < options_.room.max_sockets() && options_.descriptors.may_open();
 }
 
 bool server::make_room() {
@@ -189,8 +187,6 @@ bool server::make_room() {
 }
 
 bool server::close_longest_idle() {
-  if (!options_.closes_idle)
-    return false;
   const auto latest = clock::now() - idle_gives_way_after;
   for (const auto& [since, id] : idle_) {
     if (since > latest)
@@ -222,10 +218,8 @@ void server::free_reserve() {
   // First those that have had their last answer, or have never sent a request.
   const auto latest = clock::now() - idle_gives_way_after;
   for (const auto& [since, id] : by_age{evictable_.begin(), evictable_.lower_bound({latest, 0})})
-    with_connection(id, [this, &descriptors](connection& link) {
-      const bool is_done = link.current() == connection::phase::discarding;
-      if (descriptors.is_short() && link.current() != connection::phase::reading
-          && (is_done || options_.closes_idle))
+    with_connection(id, [&descriptors](connection& link) {
+      if (descriptors.is_short() && link.current() != connection::phase::reading)
         link.evict();
     });
   while (descriptors.is_short() && close_longest_idle()) {

@@ -125,15 +125,6 @@ bool set_program_folder(const char* folder);
 inline const bool program_folder_known = set_program_folder(PAXTOR_PROGRAM_FOLDER);
 #endif
 
-/// The default of the option `written_for`. The latest release of all calls counts. Returns true.
-bool request_release(int number);
-
-#ifdef PAXTOR_REQUESTED_RELEASE
-/// The CMake package defines it as 1000 * major + minor of the version in `find_package`. It is not
-/// inline, because the parts of a program may ask for different versions.
-[[maybe_unused]] static const bool release_known = request_release(PAXTOR_REQUESTED_RELEASE);
-#endif
-
 } // namespace detail
 
 } // namespace paxtor

@@ -136,9 +136,6 @@ struct node_options {
   /// This node is a cluster of one, in place of `voters`. Without `listen` it picks a port on
   /// loopback and grants at once. Without `data_dir` it keeps its log in memory.
   bool alone = false;
-  /// The release whose behavior this program expects where releases differ, such as "0.4.0".
-  /// Empty: the version that it asks for in CMake's `find_package`, or else 0.8.
-  std::string written_for{};
   /// A request that takes this long on this host is logged, and shown by `paxtor top`, `paxtor why`
   /// and the dashboard. Zero: none is.
   std::chrono::milliseconds slow_request{1000};

@@ -22,16 +22,11 @@ inline constexpr std::uint64_t max_wire_backlog = std::uint64_t{256} << 20U;
 class backlog_bound {
 public:
   backlog_bound() = default;
-  /// `is_exact`: as in 0.5.0, any other buffer than the default is the limit of each mailbox.
-  explicit backlog_bound(std::uint64_t handle_buffer, bool is_exact = false)
-      : buffer_(handle_buffer), is_exact_(is_exact && handle_buffer != default_handle_buffer) {}
-
-  /// Whether the content of a message within one process counts also while memory is ample.
-  [[nodiscard]] bool counts_local_content() const { return is_exact_; }
+  explicit backlog_bound(std::uint64_t handle_buffer) : buffer_(handle_buffer) {}
 
   /// A mailbox is two queues, so that a request can follow a flood of one-way messages.
   [[nodiscard]] bool buffer_is_full(bool is_request, std::uint64_t queue) const {
-    return (is_exact_ || buffer_ < default_handle_buffer) && queue >= mailbox_bytes(is_request);
+    return buffer_ < default_handle_buffer && queue >= mailbox_bytes(is_request);
   }
 
   [[nodiscard]] bool mailbox_fits(backlog_allowance memory, bool is_request,
@@ -56,7 +51,6 @@ private:
   }
 
   std::uint64_t buffer_ = default_handle_buffer;
-  bool is_exact_ = false;
 };
 
 } // namespace paxtor::session

@@ -48,8 +48,6 @@ struct host_limits {
   duration idle_in_spare_room = std::chrono::milliseconds{100};
   /// How long instances may run after a renewal of the node's lease.
   duration lease{};
-  /// False: an offer waits for the instance's work as long as any hand-over does.
-  bool offers_are_brief = true;
 };
 
 /// The times that a singleton's caller has chosen. They travel with its packed arguments, so the

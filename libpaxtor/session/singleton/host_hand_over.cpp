@@ -247,7 +247,7 @@ void host::on_requests_checked(time_point now, local_actor_id instance, work_lef
     state.released_at = now;
   // The rest of the time is for the instance to save its state.
   auto wait_until = *state.released_at + limits_.move_timeout / 2;
-  if (is_offered && limits_.offers_are_brief)
+  if (is_offered)
     wait_until = std::min(wait_until, *state.released_at + offer_patience());
   else if (leave_ && !canary("MOVE_IGNORES_GRACE"))
     wait_until = std::min(wait_until, leave_->exit_at);

@@ -72,16 +72,13 @@ public:
   ///
   /// Only another actor's request may be overtaken: its reply tells that actor when it has run.
   /// If those passed too, they could keep bringing new work, and the move would never end.
-  /// Without `is_one_queue`, only each sender's own order holds.
-  [[nodiscard]] std::list<Message> let_pass(const auto& is_admitted, const auto& pass_on,
-                                            bool is_one_queue = true) {
+  [[nodiscard]] std::list<Message> let_pass(const auto& is_admitted, const auto& pass_on) {
     std::vector<typename std::list<Message>::iterator> chosen;
     std::set<std::uint64_t> senders;
     for (auto next = waiting_.end(); may_pass() && next != waiting_.begin();) {
       const auto& message = *--next;
-      const bool precedes_chosen =
-        senders.contains(message.sender)
-        || (is_one_queue && (message.is_request ? senders.contains(0) : !chosen.empty()));
+      const bool precedes_chosen = senders.contains(message.sender)
+                                   || (message.is_request ? senders.contains(0) : !chosen.empty());
       const bool passes = message.is_request
                             ? precedes_chosen || is_admitted(message)
                             : precedes_chosen && loan_rules::request_takes_earlier_messages_along();

@@ -319,8 +319,7 @@ private:
 mailbox_limit::mailbox_limit(const caf::strong_actor_ptr& instance, std::string key,
                              std::shared_ptr<const mailbox_settings> settings,
                              std::shared_ptr<session::admitted_request> current_request)
-    : state_(new state{std::move(key), std::move(settings)}),
-      counts_local_content_(state_.get()->settings().bound.counts_local_content()) {
+    : state_(new state{std::move(key), std::move(settings)}) {
   auto& limit = state::of(state_);
   limit.current_request = std::move(current_request);
   limit.instance = instance->get();
@@ -357,8 +356,7 @@ bool mailbox_limit::admit(caf::mailbox_element_ptr& message, const arrival& know
 
 bool mailbox_limit::wants_sizes() const {
   const auto& limit = state::of(state_);
-  const auto least =
-    counts_local_content_ ? memory_gauge::least_backlog : memory_gauge::measure_from();
+  const auto least = memory_gauge::measure_from();
   // The counts lie in a cache line that the instance writes.
   return least != UINT64_MAX && limit.bytes() + limit.children.bytes() >= least;
 }

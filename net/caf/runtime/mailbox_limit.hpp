@@ -70,7 +70,6 @@ private:
 
   /// Of a `state`, which a message may keep alive for longer.
   backlog::share state_;
-  bool counts_local_content_;
 };
 
 } // namespace paxtor::net

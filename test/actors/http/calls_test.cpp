@@ -277,17 +277,6 @@ TEST_CASE_FIXTURE(purses, "http calls: a node that leaves turns unready, and ans
   CHECK(post("purse/ann/get").json()["code"] == "not_joined");
 }
 
-TEST_CASE("http calls: a script that was written for 0.7 can read until the socket closes") {
-  auto options = alone_with_http();
-  options.http_calls = true;
-  options.written_for = "0.7.0";
-  const web_node a{options};
-  line client{a.port};
-  REQUIRE(client.say(post_bytes("purse/ann/get", "")));
-  CHECK(next_answer(client).header("Connection") == "close");
-  CHECK(client.ends_within(patience));
-}
-
 TEST_CASE_FIXTURE(purses, "http calls: a body may come late, in pieces, and up to the limit") {
   const auto body = R"({"cents": 3})" + std::string((256 << 10) - 12, ' ');
   const auto bytes = post_bytes("purse/ann/pay", body, "Expect: 100-continue\r\n");

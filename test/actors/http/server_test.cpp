@@ -43,7 +43,7 @@ answer ask(line& client, const std::string& body) {
 class echo_server {
 public:
   /// With 12 sockets, it keeps 8 connections open, and serves 10.
-  explicit echo_server(std::size_t sockets = 12, bool closes_idle = true) {
+  explicit echo_server(std::size_t sockets = 12) {
     http::server_options options;
     std::string why;
     options.listener = paxtor::net::open_listener({"127.0.0.1", 0}, port, why);
@@ -51,7 +51,6 @@ public:
     options.room = http::capacity{sockets};
     options.answer = [this](const auto& asked, const auto& client) { echo(asked, client); };
     options.counts = counts;
-    options.closes_idle = closes_idle;
     server.emplace(std::move(options));
   }
 
@@ -234,26 +233,6 @@ TEST_CASE_FIXTURE(echo_server, "http server: a full one says 503, and still answ
   CHECK(eventually([&] { return send_raw(port, call_of("1")).status == 200; }));
 }
 
-TEST_CASE("http server: up to 0.8, a full one keeps the connections of an idle pool") {
-  const echo_server echo{12, false};
-  std::deque<line> pool;
-  while (pool.size() < 8)
-    REQUIRE(ask(pool.emplace_back(echo.port), "1").header("Connection") == "keep-alive");
-  std::this_thread::sleep_for(http::idle_gives_way_after + 100ms);
-  // Idle pools keep nobody out.
-  CHECK(send_raw(echo.port, call_of("1")).status == 200);
-  std::deque<line> waiting;
-  while (waiting.size() < 3)
-    REQUIRE(waiting.emplace_back(echo.port).say(call_of("wait")));
-  echo.await_requests(12);
-  CHECK(send_raw(echo.port, call_of("1")).status == 503);
-  for (auto& client : pool) {
-    const auto pooled = ask(client, "2");
-    CHECK(pooled.body == "2\n");
-    CHECK(pooled.header("Connection") == "keep-alive");
-  }
-}
-
 TEST_CASE_FIXTURE(echo_server, "http server: the longest idle connections give way to new calls") {
   std::deque<line> pool;
   while (pool.size() < 8)
@@ -347,23 +326,6 @@ TEST_CASE("http server: idle connections give their descriptors to a process tha
     CHECK(eventually(
       [&] { return paxtor::net::free_descriptors(late.fd(), 100) >= http::descriptor_reserve; }));
   }
-}
-
-TEST_CASE("http server: up to 0.8, clients may use the last descriptors, and keep them") {
-  const file_limit limit{1024};
-  const echo_server echo{432, false};
-  std::deque<line> early;
-  while (early.size() < 20)
-    early.emplace_back(echo.port);
-  REQUIRE(get(echo.port, "/livez").status == 200);
-  std::deque<paxtor::net::channel> files;
-  for (int fd = 0; (fd = ::open("/dev/null", O_RDONLY | O_CLOEXEC)) >= 0;)
-    files.emplace_back(fd);
-  files.resize(files.size() - 12);
-  std::this_thread::sleep_for(http::idle_gives_way_after + 500ms);
-  CHECK(get(echo.port, "/livez").status == 200);
-  for (auto& client : early)
-    CHECK(ask(client, "1").status == 200);
 }
 
 TEST_CASE_FIXTURE(echo_server, "http server: silent clients make room, and are told so") {

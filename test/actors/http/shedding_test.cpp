@@ -49,7 +49,6 @@ struct tallies {
                  .configure = [=](caf::actor_system_config& config, paxtor::node_options& options) {
                    options.http = "127.0.0.1:0";
                    options.http_calls = options.http_values = true;
-                   options.written_for = "0.9";
                    if (options.name == "v1")
                      return;
                    options.shutdown_delay = shutdown_delay;

@@ -59,7 +59,7 @@ inline std::atomic<bool> jobs_may_end = false;
 /// Subscribes `self` to the bulletin, and returns its handlers. Before 0.7.0 it hears nothing.
 caf::behavior watcher(caf::event_based_actor* self, const std::string& name);
 
-/// Spawns the actors of a gateway that wait at the queue. Before 0.9.0 there are none.
+/// Spawns the actors of a gateway that wait at the queue.
 void spawn_waiters(caf::actor_system& system);
 
 void add_singleton_types(caf::actor_system_config& config);

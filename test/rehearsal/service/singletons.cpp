@@ -8,9 +8,7 @@
 #include <utility>
 
 #include <paxtor/durable.hpp>
-#if HAS_RELEASE_0_7
 #include <paxtor/subscription.hpp>
-#endif
 
 #include "test/rehearsal/service/ledger.hpp"
 #include "test/rehearsal/service/service.hpp"
@@ -138,12 +136,11 @@ caf::behavior journal(durable_counter* self) {
 
 using durable_queue = paxtor::durable<task_queue>;
 
-/// Gives each task to one poller. A host before 0.9.0 cannot wait, and answers with no task, or -1.
+/// Gives each task to one poller.
 caf::behavior queue(durable_queue* self) {
   const auto count = [self](const std::string& id) {
     record("applied", id, std::to_string(++self->edit().count));
   };
-#if HAS_RELEASE_0_9
   // A handler that waits runs often, so the ledger gets only its first run in each instance.
   const auto latest_of_sender = std::make_shared<std::map<std::string, std::string>>();
   const auto not_yet = [=](const std::string& id) {
@@ -151,7 +148,6 @@ caf::behavior queue(durable_queue* self) {
       record("waiting", id);
     return self->not_yet();
   };
-#endif
   return {
     [=](caf::get_atom, const std::string& id) {
       count(id);
@@ -159,10 +155,8 @@ caf::behavior queue(durable_queue* self) {
       return id;
     },
     [=](take_atom, const std::string& id) -> caf::result<std::string> {
-#if HAS_RELEASE_0_9
       if (self->state().tasks.empty())
         return not_yet(id);
-#endif
       count(id);
       auto& tasks = self->edit().tasks;
       if (tasks.empty())
@@ -175,11 +169,7 @@ caf::behavior queue(durable_queue* self) {
         std::int64_t goal) -> caf::result<std::int64_t> {
       if (self->state().count >= goal)
         return self->state().count;
-#if HAS_RELEASE_0_9
       return not_yet(id);
-#else
-      return std::int64_t{-1};
-#endif
     },
   };
 }
@@ -265,9 +255,7 @@ caf::behavior supervisor(caf::event_based_actor* self) {
   std::vector<caf::actor> workers(worker_count);
   for (auto& worker : workers) {
     worker = self->spawn<caf::linked>(clerk);
-#if HAS_RELEASE_0_6
     paxtor::adopt(self, worker);
-#endif
   }
   // A sender always gets the same worker, which keeps its order.
   const auto worker_for = [workers](const std::string& id) {
@@ -306,7 +294,6 @@ caf::behavior topic(caf::event_based_actor* self) {
   };
 }
 
-#if HAS_RELEASE_0_7
 /// A topic for `paxtor::subscribe`. Only its subscribers keep it from being passivated.
 caf::behavior bulletin(caf::event_based_actor* self) {
   const auto out = std::make_shared<outbox>(self);
@@ -321,7 +308,6 @@ caf::behavior bulletin(caf::event_based_actor* self) {
     },
   };
 }
-#endif
 
 /// Nobody calls it after its start. Only its subscription keeps it from being passivated.
 caf::behavior board(caf::event_based_actor* self) {
@@ -395,25 +381,19 @@ caf::behavior quiet(caf::event_based_actor* /*self*/) {
   return clerk();
 }
 
-#if HAS_RELEASE_0_7
 paxtor::actor_type_options options_of(const std::string& type) {
   paxtor::actor_type_options options;
   options.quits_when_ready = type == "poller";
-#if HAS_RELEASE_0_8
   // A flood and a cache need these to stay where they are.
   options.rebalance = type != "indexer" && type != "quiet" && type != "renderer";
-#endif
   return options;
 }
-#endif
 
 } // namespace
 
 caf::behavior watcher([[maybe_unused]] caf::event_based_actor* self, const std::string& name) {
-#if HAS_RELEASE_0_7
   record("subscribed", name);
   paxtor::subscribe(self, outbox{self}.named("bulletin"));
-#endif
   const caf::message_handler hear{[name](const std::string& id) { record("heard", id, name); }};
   return hear.or_else(clerk());
 }
@@ -450,16 +430,10 @@ void add_singleton_types(caf::actor_system_config& config) {
   paxtor::add_durable_type(
     config, "order", &tracked<slow_order, durable_counter>,
     {.jobs = {{"long_job", long_job}}, .job_threads = order_job_threads, .transactional = true});
-#if HAS_RELEASE_0_7
   for (const auto& [name, function] : types)
     paxtor::add_actor_type(config, name, function, options_of(name));
   paxtor::add_actor_type(config, "bulletin", &tracked<bulletin>, options_of("bulletin"));
   paxtor::add_actor_type(config, "poller", &tracked<poller>, options_of("poller"));
-#else
-  for (const auto& [name, function] : types)
-    paxtor::add_actor_type(config, name, function);
-  paxtor::add_actor_type(config, "poller", &tracked<poller>);
-#endif
 }
 
 void add_unrelated_type(caf::actor_system_config& config) {

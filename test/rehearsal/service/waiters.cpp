@@ -6,7 +6,6 @@
 
 namespace rehearsal {
 
-#if HAS_RELEASE_0_9
 namespace {
 
 /// It outlasts every fault.
@@ -108,14 +107,11 @@ private:
 };
 
 } // namespace
-#endif
 
 void spawn_waiters([[maybe_unused]] caf::actor_system& system) {
-#if HAS_RELEASE_0_9
   for (const auto kind :
        {waiter_kind::patient_poller, waiter_kind::hasty_poller, waiter_kind::goal})
     system.spawn<waiter>(kind);
-#endif
 }
 
 } // namespace rehearsal

@@ -67,7 +67,6 @@ node_options unusual() {
   x.guardian_program = "/x/guardian";
   x.log_level = "trace";
   x.log_format = "json";
-  x.written_for = "0.4.0";
   x.http_calls = true;
   x.http_values = true;
   x.first_start = true;
@@ -120,7 +119,6 @@ const std::map<std::string_view, std::vector<std::string>> wrong{
   {"guardian", {"perhaps"}},
   {"log_level", {"loud"}},
   {"log_format", {"xml"}},
-  {"written_for", {"latest", "0.x", "0.0.0"}},
   {"first_start", {"perhaps"}},
   {"token_floor", {"-1", "many"}},
   {"drain_on_sigterm", {"25h", "-1s", "soon"}},

@@ -138,10 +138,10 @@ void feed_followers::tick(time_point now) {
                      "the cluster does not answer: check that a majority of the voters is up"});
       continue;
     }
-    const auto& [filter, after, page_bytes, keeps_shortcuts] = state.request;
-    state.query = agent_.ask(
-      now, registry::query_changes{filter, after.position, follower, page_bytes, keeps_shortcuts},
-      std::nullopt);
+    const auto& [filter, after, page_bytes] = state.request;
+    state.query =
+      agent_.ask(now, registry::query_changes{filter, after.position, follower, page_bytes, true},
+                 std::nullopt);
     queries_.emplace(state.query, follower);
     state.asked_at = now;
     state.ask_at =

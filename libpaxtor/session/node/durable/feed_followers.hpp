@@ -26,7 +26,6 @@ struct follow_request {
   feed_cursor after{};
   /// As in registry::query_changes.
   std::uint64_t page_bytes = 0;
-  bool keeps_shortcuts = true;
 };
 
 /// The answer to `feed_followers::next`.
