@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(paxtor VERSION 0.9.0 LANGUAGES CXX
+project(paxtor VERSION 0.10.0 LANGUAGES CXX
         DESCRIPTION "Cluster-wide locks and singleton actors for CAF")
 if(NOT CMAKE_SYSTEM_NAME STREQUAL "Linux")
   message(FATAL_ERROR "Paxtor runs on Linux only, not on ${CMAKE_SYSTEM_NAME}: use a virtual machine or a container")

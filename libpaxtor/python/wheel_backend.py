@@ -7,7 +7,7 @@ import tarfile
 import zipfile
 from pathlib import Path
 
-VERSION = "0.9.0"
+VERSION = "0.10.0"
 METADATA = f"""\
 Metadata-Version: 2.1
 Name: paxtor

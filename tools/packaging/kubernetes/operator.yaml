@@ -22,7 +22,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: operator
-          image: registry.example/paxtor:0.9.0
+          image: registry.example/paxtor:0.10.0
           command: [paxtor, run, "--", sleep, infinity]
           envFrom:
             - configMapRef: {name: paxtor}

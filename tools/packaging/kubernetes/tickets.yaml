@@ -23,7 +23,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: tickets
-          image: registry.example/tickets:0.9.0
+          image: registry.example/tickets:0.10.0
           # `paxtor run` keeps the container up until the guardian has reported a crash.
           command: [paxtor, run, "--", tickets]
           # The program sets `listen` in its code, so only a flag overrides it.

@@ -67,7 +67,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: paxtor
-          image: registry.example/paxtor:0.9.0
+          image: registry.example/paxtor:0.10.0
           # `paxtor run` keeps the container up until the guardian has reported a crash.
           command: [paxtor, run, "--", paxtor, node]
           # A voter that gave up would wait out the kubelet's back-off while the others need it.

@@ -9,7 +9,7 @@ from conan.tools.files import copy
 
 class PaxtorRecipe(ConanFile):
     name = "paxtor"
-    version = "0.9.0"
+    version = "0.10.0"
     description = "Cluster-wide locks and singleton actors for CAF"
     license = "BSD-3-Clause"
     package_type = "library"
