@@ -16,7 +16,6 @@ namespace paxtor::registry::test {
 inline constexpr const char* aborted = "killed by signal 6 (SIGABRT)";
 inline constexpr const char* killed = "killed by signal 9 (SIGKILL)";
 inline constexpr const char* unknown_end = "the process has ended; its exit status is unknown";
-inline constexpr std::uint64_t ttl_ms = 3000;
 
 inline singleton_spec job(activation activate = activation::usual) {
   singleton_spec spec;

@@ -17,6 +17,10 @@
 
 namespace paxtor::registry::test {
 
+inline constexpr std::uint64_t ttl_ms = 3000;
+/// B2: the tokens of a new cluster begin at its time of day.
+inline constexpr index first_token{1'700'000'000'000'000};
+
 inline term key(const std::string& text) {
   const auto result = term::from_user(text);
   REQUIRE(result);
@@ -39,6 +43,16 @@ struct world {
   /// Every effect so far, per session, with the chain checked.
   std::map<session_id, std::vector<effect>> told;
   std::map<session_id, index> seen;
+
+  /// A new cluster at this level that grants, in epoch 1. With 0, a registry without any entry.
+  explicit world(std::uint64_t level = 0) {
+    if (level == 0)
+      return;
+    begin_epoch(1);
+    apply(set_level{level, reg.epoch(), false, ttl_ms});
+    at = first_token;
+    reg.begin_granting(at, last);
+  }
 
   /// Applies one command and checks everything.
   const outcome& apply(const command& what) {
