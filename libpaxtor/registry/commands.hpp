@@ -37,6 +37,7 @@
 #include "libpaxtor/base/term.hpp"
 #include "libpaxtor/registry/durable/cell.hpp"
 #include "libpaxtor/registry/level.hpp"
+#include "libpaxtor/registry/old_levels.hpp"
 
 namespace paxtor::registry {
 

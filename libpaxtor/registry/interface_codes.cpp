@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "libpaxtor/registry/old_levels.hpp"
 #include "libpaxtor/registry/sessions.hpp"
 
 namespace paxtor::registry {

@@ -14,9 +14,6 @@
 
 namespace paxtor::registry {
 
-/// From this feature level on, the placement prefers hosts that have a caller's interface.
-inline constexpr std::uint64_t interface_level = 2;
-
 /// The codes of 128 messages. A larger interface is compared by that many of its messages.
 inline constexpr std::size_t max_interface_bytes = 768;
 

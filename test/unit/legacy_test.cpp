@@ -1,6 +1,6 @@
 // The data of the build 19d7842 (V2). test/compat opens directories that it really wrote.
 
-#include "libpaxtor/registry/migrated_keys.hpp"
+#include "libpaxtor/registry/old_levels/migrated_keys.hpp"
 #include "test/unit/registry_fixture.hpp"
 
 namespace paxtor::registry::test::legacy_test {

@@ -13,7 +13,7 @@
 #include "libpaxtor/registry/cells/row_feed.hpp"
 #include "libpaxtor/registry/history/event_recorder.hpp"
 #include "libpaxtor/registry/image.hpp"
-#include "libpaxtor/registry/level.hpp"
+#include "libpaxtor/registry/old_levels.hpp"
 
 namespace paxtor::registry {
 

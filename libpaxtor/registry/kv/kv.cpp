@@ -5,7 +5,6 @@
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/registry/image.hpp"
-#include "libpaxtor/registry/migrated_keys.hpp"
 
 namespace paxtor::registry {
 
@@ -145,29 +144,6 @@ session_id kv::reap(const std::string& name, const term& key) {
   erase(owned_.find({owner, pos->second.since, {}, {}}));
   reap(owner.session, 0);
   return owner.session;
-}
-
-void kv::migrate_keys(std::vector<key_collision>& collisions) {
-  for (auto& [name, entries] : buckets_) {
-    std::vector<std::pair<term, term>> changed;
-    for (const auto& [key, x] : entries)
-      if (auto current = x.owner ? std::nullopt : current_form(key.text()))
-        changed.emplace_back(key, std::move(*current));
-    for (auto& [old, current] : changed) {
-      auto moved = entries.extract(old);
-      if (entries.contains(current)) {
-        auto number = moved.mapped().since.value;
-        while (entries.contains(spare_key(current, number)))
-          ++number;
-        collisions.push_back({name, old.text(), current, spare_key(current, number)});
-        current = collisions.back().spare;
-      }
-      bytes_ = bytes_ - old.text().size() + current.text().size();
-      entries.bytes = entries.bytes - old.text().size() + current.text().size();
-      moved.key() = std::move(current);
-      entries.insert(std::move(moved));
-    }
-  }
 }
 
 const char* kv::audit() const {

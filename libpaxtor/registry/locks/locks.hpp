@@ -249,6 +249,8 @@ private:
   void drop_tally(session_id who);
   /// REQUIRES: `old` is held and has no waiters, and nobody holds `key`.
   void rename(lock_it old, const term& key);
+  /// Sets `has_spare_keys_` after a load.
+  void look_for_spare_keys();
   /// V2: hands a key that `from` has let go to the owner of one of its spare keys, if there is one.
   [[nodiscard]] bool pass_to_other_holder(lock_it key, owner_it from);
 

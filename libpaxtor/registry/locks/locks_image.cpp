@@ -7,7 +7,6 @@
 #include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/registry/locks/key_order.hpp"
 #include "libpaxtor/registry/locks/locks.hpp"
-#include "libpaxtor/registry/migrated_keys.hpp"
 
 namespace paxtor::registry {
 
@@ -330,8 +329,7 @@ bool locks::load_requests(image_reader& in) {
 bool locks::load(image_reader& in) {
   if (!load_owners(in) || !load_queues(in) || !load_requests(in))
     return false;
-  const auto spare = locks_.lower_bound(spare_key_head);
-  has_spare_keys_ = spare != locks_.end() && spare->first.starts_with(spare_key_head);
+  look_for_spare_keys();
   if (in.has(level_0_image) && (!load_remains(in) || !load_notes(in)))
     return false;
   return !in.has(level_2_image) || (load_delays(in) && load_unserved(in));

@@ -25,6 +25,7 @@
 #include "libpaxtor/registry/effects.hpp"
 #include "libpaxtor/registry/key_prefix.hpp"
 #include "libpaxtor/registry/level.hpp"
+#include "libpaxtor/registry/old_levels.hpp"
 #include "libpaxtor/registry/reports.hpp"
 
 namespace paxtor::registry {

@@ -122,6 +122,10 @@ struct machine::impl {
   void record_ttl(session& opened, const open_session& command);
   void enter(cluster_phase next);
   [[nodiscard]] cluster_phase current_phase() const;
+
+  // old_levels/machine_migration.cpp
+  /// Gives keys and ttls the form that they have at the level `next`.
+  void convert_old_state(std::uint64_t next, std::uint64_t shared_ttl_ms, outcome& out);
   /// V2: returns a registry with only the strict locks and the entries without an owner. All
   /// sessions end with the entry `at`. This registry is of no use afterwards.
   [[nodiscard]] std::unique_ptr<impl> carry_over(index at, outcome& out);

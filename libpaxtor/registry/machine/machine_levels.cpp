@@ -1,13 +1,12 @@
-// How the registry moves to a higher feature level (V1), takes over the data of the build 19d7842
-// (V2), and starts to grant in a new cluster (B1).
+// How the registry moves to a higher feature level (V1), and starts to grant in a new cluster (B1).
 
 #include <algorithm>
-#include <limits>
-#include <utility>
+#include <vector>
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/registry/machine/machine_impl.hpp"
+#include "libpaxtor/registry/old_levels.hpp"
 
 namespace paxtor::registry {
 
@@ -44,18 +43,7 @@ void machine::impl::run(index, const set_level& command, outcome& out) {
 }
 
 void machine::impl::raise_level(std::uint64_t next, std::uint64_t shared_ttl_ms, outcome& out) {
-  if (level == 0) {
-    std::vector<key_collision> collisions;
-    entries.migrate_keys(collisions);
-    held.migrate_keys([this](session_id id) { return who.find_open(id) == nullptr; }, collisions);
-    out.events.insert(out.events.end(), collisions.begin(), collisions.end());
-  }
-  if (level < own_ttl_level && next >= own_ttl_level) {
-    ttls.shared_ms = ttls.longest_ms = std::min(shared_ttl_ms, max_logged_ttl_ms);
-    for (auto& [id, known] : who.all())
-      if (known.open)
-        known.ttl_ms = ttls.shared_ms;
-  }
+  convert_old_state(next, shared_ttl_ms, out);
   level = next;
   singletons.use_level(level);
   states.use_level(level);
@@ -69,43 +57,6 @@ void machine::impl::record_ttl(session& opened, const open_session& command) {
     command.ttl_ms != 0 ? std::min(command.ttl_ms, max_logged_ttl_ms) : ttls.shared_ms;
   const auto allowed = std::max(opened.ttl_ms, std::min(command.max_ttl_ms, max_logged_ttl_ms));
   ttls.longest_ms = awaits_begin(phase) ? std::max(ttls.longest_ms, allowed) : allowed;
-}
-
-// Voters hold snapshots of different moments, and today's rules for singletons are not those of
-// 19d7842. So only what all voters agree on and what outlives a session is carried over.
-std::unique_ptr<machine::impl> machine::impl::carry_over(index at, outcome& out) {
-  auto next = std::make_unique<impl>(states.cache().storage());
-  next->last = last;
-  next->epoch = epoch;
-  next->events.tell(events.tells());
-  next->held.lift_limits(true);
-  const std::string why = "the cluster was stopped for an upgrade";
-  std::vector<grant_note> no_waiters;
-  for (const auto& [id, old] : who.all()) {
-    if (old.open)
-      out.events.emplace_back(session_closed{id, old.node, end_reason::expired, old.name, why});
-    entries.end({id, {}});
-    entries.reap(id, std::numeric_limits<std::uint64_t>::max());
-    const auto strict = held.strict_locks(id);
-    if (strict.empty())
-      continue;
-    answer refusal;
-    bool fresh = false;
-    auto* kept = next->who.open(index{id.value},
-                                {old.node, old.nth, old.name, old.endpoint, {}, {}, 0, old.seal},
-                                refusal, fresh);
-    PAXTOR_CHECK("I13", kept != nullptr);
-    next->who.shut(*kept);
-    for (const auto& lock : strict)
-      next->held.acquire(index{lock.grant.value}, lock.who, lock.of, lock.keys, acquire_mode::wait,
-                         {ownership::strict}, no_waiters);
-  }
-  for (const auto& [id, kept] : next->who.all())
-    next->who.note_end(kept, at, end_reason::expired, why);
-  next->entries = std::move(entries);
-  next->events.time_is(events.now());
-  next->enter(cluster_phase::restored);
-  return next;
 }
 
 void machine::begin_granting(index at, outcome& out) {
@@ -123,10 +74,6 @@ void machine::begin_granting(index at, outcome& out) {
   self.singletons.start_all(at, effects);
   self.send(at, effects, out);
   self.events.take(out.told);
-}
-
-void machine::expect_legacy_log() {
-  impl_->enter(cluster_phase::legacy);
 }
 
 void machine::refound(std::uint64_t shared_ttl_ms) {

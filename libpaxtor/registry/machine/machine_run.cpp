@@ -7,6 +7,7 @@
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/registry/machine/machine_impl.hpp"
+#include "libpaxtor/registry/old_levels.hpp"
 
 namespace paxtor::registry {
 

@@ -1,6 +1,8 @@
 #include "libpaxtor/registry/singletons/balance_round.hpp"
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/registry/old_levels.hpp"
+#include "libpaxtor/registry/singletons/old_rules.hpp"
 
 namespace paxtor::registry {
 
@@ -36,16 +38,8 @@ bool balance_view::may_move(const singleton& record) const {
   return allows_rebalance(*records.host_of(record), record.spec.type);
 }
 
-std::uint64_t crashes_in_a_row(const sessions& hosts, const session& host) {
-  std::uint64_t crashes = 0;
-  for (const auto& end : hosts.ended()) {
-    if (end.name != host.name)
-      continue;
-    const bool was_asked = end.drained || end.reason == end_reason::left
-                           || end.detail.ends_with("(SIGTERM)") || end.detail.ends_with("(SIGINT)");
-    crashes = was_asked ? 0 : crashes + 1;
-  }
-  return crashes;
+std::size_t settled_load(const session& host) {
+  return host.load() - host.of_hosted.moving;
 }
 
 std::uint64_t moves_under_way(const sessions& hosts) {

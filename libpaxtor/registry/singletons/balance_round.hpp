@@ -3,10 +3,12 @@
 /// \file
 /// R22: what the log remembers for the automatic rebalance, and which singletons that may move.
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 
 #include "libpaxtor/registry/locks/locks.hpp"
+#include "libpaxtor/registry/old_levels.hpp"
 #include "libpaxtor/registry/singletons/host_crashes.hpp"
 #include "libpaxtor/registry/singletons/names.hpp"
 
@@ -55,9 +57,8 @@ struct balance_view {
 /// With so many crashes in a row, a host *keeps crashing*.
 inline constexpr std::uint64_t repeated_crashes = 2;
 
-/// The rule of level 5: how many of the latest processes with the name of `host` have ended
-/// unasked. Costs O(`max_ended_remembered`).
-[[nodiscard]] std::uint64_t crashes_in_a_row(const sessions& hosts, const session& host);
+/// What a session will host when the moves that are under way are over.
+[[nodiscard]] std::size_t settled_load(const session& host);
 
 /// The moves and stops that are under way in the cluster. Costs O(sessions).
 [[nodiscard]] std::uint64_t moves_under_way(const sessions& hosts);

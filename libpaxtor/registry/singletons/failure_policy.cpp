@@ -5,8 +5,11 @@
 #include <vector>
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/registry/old_levels.hpp"
 #include "libpaxtor/registry/sessions.hpp"
+#include "libpaxtor/registry/singletons/old_rules.hpp"
 #include "libpaxtor/registry/singletons/placement.hpp"
+#include "libpaxtor/registry/singletons/policy_parts.hpp"
 
 namespace paxtor::registry {
 
@@ -24,87 +27,6 @@ std::string within_limit(std::string text) {
   text.resize(end);
   return text;
 }
-
-/// R5: the host that keeps room for the singleton, or the best other one. Null: none can host it.
-const session* find_host(const singleton& record, const policy_context& context,
-                         const host_filter& filter = {}) {
-  const host_needs needs{record.spec, context.format};
-  // Its last save may have raised the schema above what its next host reads.
-  const auto* reserved = context.hosts.find_open(record.next_host());
-  return reserved != nullptr && reads_schema(*reserved, needs)
-           ? reserved
-           : choose_host(context.hosts, context.name, needs, filter);
-}
-
-/// As in "its node n1 has died".
-std::string describe_lost_host(const singleton& record, const sessions& hosts) {
-  return "its node " + hosts.find(record.host())->name + " "
-         + std::string{hosts.how_ended(record.host())};
-}
-
-// -- feature level 0 ------------------------------------------------------------------------------
-
-/// A failed start is final, and a singleton without a host is forgotten.
-class level_0_rules {
-public:
-  level_0_rules(const singleton& record, const policy_context& context, policy_decision& decision)
-      : record_(record), context_(context), deaths_(decision.failures.deaths) {}
-
-  next_step::any on(trigger::requested) { return start_or(next_step::forget{}); }
-
-  next_step::any on(trigger::granting_began) { return next_step::start{{record_.host()}}; }
-
-  next_step::any on(trigger::started) {
-    deaths_ = 0;
-    return next_step::stay{};
-  }
-
-  static next_step::any on(trigger::start_failed event) {
-    return next_step::forget{{true, std::string{event.error}}};
-  }
-
-  next_step::any on(trigger::exited event) {
-    if (record_.move() != nullptr)
-      return start_or(next_step::start{{record_.host()}}); // Rather where it was than nowhere.
-    return next_step::forget{{false, std::string{event.reason}}};
-  }
-
-  next_step::any on(trigger::host_reaped) {
-    // A host that only was silent may have ended before the singleton was placed there.
-    const auto* end = context_.hosts.end_of(record_.host());
-    if (!record_.actor().valid() && end != nullptr && end->reason == end_reason::process_died)
-      ++deaths_;
-    // A constructor that kills its process must not end one node after the other.
-    if (deaths_ >= max_deaths && !canary("KILLERS_GO_ON"))
-      return next_step::forget{
-        {true, "the last " + std::to_string(max_deaths)
-                 + " nodes that were to start it died before it had started: see their logs"}};
-    return start_or(next_step::forget{
-      {false, describe_lost_host(record_, context_.hosts) + ", and no other can host it"}});
-  }
-
-  // This level has no suspects, no alarms and no pauses.
-  static next_step::any on(trigger::crash_reported) { return next_step::stay{}; }
-  static next_step::any on(trigger::host_ended) { return next_step::stay{}; }
-  static next_step::any on(trigger::alarm_due) { return next_step::forget{}; }
-  static next_step::any on(trigger::alarm_moved) { return next_step::stay{}; }
-  static next_step::any on(trigger::pause_over) { return next_step::forget{}; }
-  static next_step::any on(trigger::quarantine_lifted) { return next_step::forget{}; }
-  static next_step::any on(trigger::silent_node_returned) { return next_step::forget{}; }
-
-private:
-  [[nodiscard]] next_step::any start_or(next_step::any without_host) const {
-    if (const auto* host = find_host(record_, context_))
-      return next_step::start{{host->id}};
-    return without_host;
-  }
-
-  const singleton& record_;
-  const policy_context& context_;
-  std::uint64_t& deaths_;
-};
-
-// -- feature level 1 and above --------------------------------------------------------------------
 
 /// R9: how the end of a host is counted against its singletons.
 enum class blame : std::uint8_t {
@@ -216,7 +138,8 @@ public:
   next_step::any on(trigger::host_ended event) {
     const bool reported =
       std::exchange(failures_.crash_reported, false) || canary("ANY_DEATH_BLAMES");
-    if (event.kind != host_end::harmless && (by_report ? reported : is_suspect(event))) {
+    if (event.kind != host_end::harmless
+        && (by_report ? reported : is_young_suspect(record_, failures_, context_.now_ms, event))) {
       if (by_report)
         failures_.deaths_expire_ms = context_.now_ms + crash_memory_ms;
       return next_step::suspect{};
@@ -279,8 +202,8 @@ private:
     return record_.is_wanted() && !canary("ALWAYS_ON_STAYS_OFF");
   }
 
-  [[nodiscard]] bool on_probation(std::uint64_t extra_ms = 0) const {
-    return context_.now_ms < failures_.probation_from_ms + probation_ms + extra_ms;
+  [[nodiscard]] bool on_probation() const {
+    return context_.now_ms < failures_.probation_from_ms + probation_ms;
   }
 
   void forget_deaths() {
@@ -299,18 +222,6 @@ private:
         forget_deaths();
       failures_.retries = 0;
     }
-  }
-
-  bool is_suspect(trigger::host_ended event) {
-    const bool silent = event.kind == host_end::silence;
-    if (record_.actor().valid())
-      return on_probation(silent ? event.ttl_ms : 0) && !canary("STARTED_MEANS_HEALTHY");
-    // Hosts that die together end one after the other in the log. So this one may have been dead
-    // before it got the singleton.
-    if (silent
-        && (event.ttl_ms == 0 || context_.now_ms < failures_.probation_from_ms + event.ttl_ms / 2))
-      return false;
-    return event.kind == host_end::crash || !std::exchange(failures_.proven, false);
   }
 
   next_step::start start_on(const session& next) {
@@ -400,20 +311,26 @@ private:
   std::vector<session_id> failed_on_;
 };
 
-template <class Rules>
-policy_decision decide_by(const singleton& record, const trigger::any& event,
-                          const policy_context& context) {
-  policy_decision decision{next_step::stay{}, record.failures};
-  Rules rules{record, context, decision};
-  decision.step = std::visit([&rules](auto happened) { return rules.on(happened); }, event);
-  return decision;
+} // namespace
+
+const session* find_host(const singleton& record, const policy_context& context,
+                         const host_filter& filter) {
+  const host_needs needs{record.spec, context.format};
+  // Its last save may have raised the schema above what its next host reads.
+  const auto* reserved = context.hosts.find_open(record.next_host());
+  return reserved != nullptr && reads_schema(*reserved, needs)
+           ? reserved
+           : choose_host(context.hosts, context.name, needs, filter);
 }
 
-} // namespace
+std::string describe_lost_host(const singleton& record, const sessions& hosts) {
+  return "its node " + hosts.find(record.host())->name + " "
+         + std::string{hosts.how_ended(record.host())};
+}
 
 failure_policy policy_of_level(std::uint64_t level) {
   if (level == 0)
-    return decide_by<level_0_rules>;
+    return decide_at_level_0;
   if (level < crash_report_level)
     return decide_by<supervising_rules<blame::by_age>>;
   return decide_by<supervising_rules<blame::by_report>>;

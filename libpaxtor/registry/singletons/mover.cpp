@@ -7,6 +7,7 @@
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/registry/singletons/host_shares.hpp"
+#include "libpaxtor/registry/singletons/old_rules.hpp"
 #include "libpaxtor/registry/singletons/placement.hpp"
 
 namespace paxtor::registry {
@@ -14,38 +15,6 @@ namespace paxtor::registry {
 namespace {
 
 constexpr std::size_t max_hosts_reported = 1000;
-
-/// What a session will host when the moves that are under way are over.
-std::size_t settled_load(const session& host) {
-  return host.load() - host.of_hosted.moving;
-}
-
-/// Below level 5: where a singleton should go so that the hosts are more even. Null: nowhere.
-const session* emptier_host(const sessions& among, const session& from, const host_needs& needs) {
-  const session* best = nullptr;
-  std::size_t peers = 1;
-  std::size_t peers_load = settled_load(from);
-  for (const auto& [id, host] : among.all()) {
-    if (id == from.id || host.drained || !can_host(host, needs)
-        || unhandled_messages(host, needs) > unhandled_messages(from, needs))
-      continue;
-    if (votes(host) == votes(from)) {
-      ++peers;
-      peers_load += settled_load(host);
-    }
-    if (best == nullptr
-        || std::pair{votes(host), settled_load(host)}
-             < std::pair{votes(*best), settled_load(*best)})
-      best = &host;
-  }
-  if (best == nullptr)
-    return nullptr;
-  if (votes(*best) != votes(from))
-    return votes(from) ? best : nullptr;
-  // Only hosts above the mean give, or some singletons would move twice.
-  const auto load = settled_load(from);
-  return load * peers > peers_load && load >= settled_load(*best) + 2 ? best : nullptr;
-}
 
 bool is_moved_by_leader(const singleton& record) {
   const auto* move = record.move();

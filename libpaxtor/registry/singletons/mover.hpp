@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "libpaxtor/registry/old_levels.hpp"
 #include "libpaxtor/registry/singletons/balance_round.hpp"
 #include "libpaxtor/registry/singletons/names.hpp"
 #include "libpaxtor/registry/table.hpp"

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "libpaxtor/base/check.hpp"
-#include "libpaxtor/registry/level.hpp"
+#include "libpaxtor/registry/old_levels.hpp"
 
 namespace paxtor::registry {
 

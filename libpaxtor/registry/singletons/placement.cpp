@@ -6,6 +6,7 @@
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/registry/interface_codes.hpp"
+#include "libpaxtor/registry/old_levels.hpp"
 #include "libpaxtor/registry/sessions.hpp"
 
 namespace paxtor::registry {

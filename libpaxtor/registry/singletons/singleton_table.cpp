@@ -7,7 +7,7 @@
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/registry/image.hpp"
-#include "libpaxtor/registry/level.hpp"
+#include "libpaxtor/registry/old_levels.hpp"
 #include "libpaxtor/registry/singletons/suspects.hpp"
 
 namespace paxtor::registry {

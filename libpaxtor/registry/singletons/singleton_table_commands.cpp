@@ -7,7 +7,7 @@
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/registry/interface_codes.hpp"
-#include "libpaxtor/registry/level.hpp"
+#include "libpaxtor/registry/old_levels.hpp"
 #include "libpaxtor/registry/singletons/singleton_table.hpp"
 
 namespace paxtor::registry {

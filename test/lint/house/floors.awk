@@ -66,7 +66,7 @@ BEGIN {
 
   # The subfolders of a floor, lowest first; "." is the floor's own folder. A file includes only its own subfolder and
   # earlier ones, so no cycle can form.
-  rooms["libpaxtor/registry"] = " durable . history locks cells singletons kv machine "
+  rooms["libpaxtor/registry"] = " durable . history locks cells singletons kv machine old_levels "
   rooms["libpaxtor/session"] = " wire join voter client durable singleton node "
   rooms["net"] = " transport guardian telemetry caf links "
   rooms["actors"] = " common config roles durable singleton client guardian node http api c testing "

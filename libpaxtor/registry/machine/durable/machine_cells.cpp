@@ -6,6 +6,7 @@
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/registry/machine/machine_impl.hpp"
+#include "libpaxtor/registry/old_levels.hpp"
 
 namespace paxtor::registry {
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "libpaxtor/registry/locks/locks.hpp"
-#include "libpaxtor/registry/migrated_keys.hpp"
+#include "libpaxtor/registry/old_levels/migrated_keys.hpp"
 
 namespace paxtor::registry {
 
@@ -58,6 +58,11 @@ void locks::rename(lock_it old, const term& key) {
     link = &(*link)->second.next;
   *link = next;
   drop(old);
+}
+
+void locks::look_for_spare_keys() {
+  const auto spare = locks_.lower_bound(spare_key_head);
+  has_spare_keys_ = spare != locks_.end() && spare->first.starts_with(spare_key_head);
 }
 
 bool locks::pass_to_other_holder(lock_it key, owner_it from) {

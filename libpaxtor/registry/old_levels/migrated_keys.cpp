@@ -1,4 +1,4 @@
-#include "libpaxtor/registry/migrated_keys.hpp"
+#include "libpaxtor/registry/old_levels/migrated_keys.hpp"
 
 #include <utility>
 
