@@ -28,23 +28,23 @@ host_links::host_links(caf::event_based_actor* self, caf::actor hub,
 
 bool host_links::ask_host(std::uint64_t question, const registry::location& where,
                           const std::shared_ptr<session::name_proxy>& proxy) {
-  const auto asked = peers_->host_of(where.node);
-  if (!asked.host)
+  const auto host = peers_->host_of(where.node).host;
+  if (!host)
     return false;
-  asked_.emplace(question, asked_host{asked, whereabouts_for(where)});
-  if (proxy && asked.takes_calls && asked.host->node() != self_->node()) {
+  asked_.emplace(question, asked_host{host, whereabouts_for(where)});
+  if (proxy && host->node() != self_->node()) {
     const auto lender = std::static_pointer_cast<proxy_state>(proxy);
     if (auto call = lender->lend_first_call()) {
       const auto& wanted = lender->interface();
       const handle_question text{question, where.name, where.grant, {wanted.begin(), wanted.end()}};
       net::send_order(net::broker_of(self_->system()),
                       {net::call_order::first_call{
-                        asked.host, self_->ctrl(), encode(text), std::move(*call),
+                        host, self_->ctrl(), encode(text), std::move(*call),
                         [lender](bool is_returned) { lender->settle_loan(is_returned); }}});
       return true;
     }
   }
-  self_->send(caf::actor_cast<caf::actor>(asked.host), ask_atom::value, question, where.name.text(),
+  self_->send(caf::actor_cast<caf::actor>(host), ask_atom::value, question, where.name.text(),
               where.grant.value);
   return true;
 }
@@ -68,8 +68,8 @@ void host_links::given(std::uint64_t question, const caf::strong_actor_ptr& acto
       names.not_given(now, question, false);
     else
       names.given(now, question, interface, [&](session::name_proxy& proxy) {
-        static_cast<proxy_state&>(proxy).connect(
-          actor, names_->requests_to(host, asked.takes_calls), &interface, asked.where);
+        static_cast<proxy_state&>(proxy).connect(actor, names_->requests_to(host), &interface,
+                                                 asked.where);
       });
   });
 }
@@ -80,33 +80,31 @@ void host_links::not_given(std::uint64_t question) {
 }
 
 bool host_links::ask_for_passage(const registry::location& where) {
-  const auto linked = peers_->host_of(where.node);
-  if (linked.host && linked.opens_passages)
-    self_->send(caf::actor_cast<caf::actor>(linked.host), passage_atom::value, where.name.text(),
+  const auto host = peers_->host_of(where.node).host;
+  if (host)
+    self_->send(caf::actor_cast<caf::actor>(host), passage_atom::value, where.name.text(),
                 where.grant.value);
-  return linked.host != nullptr;
+  return host != nullptr;
 }
 
 bool host_links::report_overflow(const registry::location& where) {
-  const auto linked = peers_->host_of(where.node);
-  if (linked.host && linked.opens_passages)
-    self_->send(caf::actor_cast<caf::actor>(linked.host), overflow_atom::value, where.name.text(),
+  const auto host = peers_->host_of(where.node).host;
+  if (host)
+    self_->send(caf::actor_cast<caf::actor>(host), overflow_atom::value, where.name.text(),
                 where.grant.value, peers_->self().node_name);
-  return linked.host != nullptr;
+  return host != nullptr;
 }
 
 void host_links::open_passage(const term& name, token grant, bool is_for_all,
                               const caf::strong_actor_ptr& actor,
                               const std::set<std::string>& interface) {
   const auto aim = [&](session::name_proxy& proxy, const registry::location& where) {
-    const auto linked = peers_->host_of(where.node);
+    const auto host = peers_->host_of(where.node).host;
     // I35: any peer can send this message.
-    if (!actor || !linked.host || linked.host != self_->current_sender()
-        || actor->node() != linked.host->node())
+    if (!actor || !host || host != self_->current_sender() || actor->node() != host->node())
       return false;
-    return static_cast<proxy_state&>(proxy).aim_at(
-      actor, names_->requests_to(linked.host, linked.takes_calls), &interface,
-      whereabouts_for(where));
+    return static_cast<proxy_state&>(proxy).aim_at(actor, names_->requests_to(host), &interface,
+                                                   whereabouts_for(where));
   };
   using enum session::passage_for;
   tell_([&](time_point now, session::name_resolver& names) {

@@ -46,7 +46,8 @@ public:
                     const caf::strong_actor_ptr& actor, const std::set<std::string>& interface);
 
 private:
-  struct asked_host : net::linked_host {
+  struct asked_host {
+    caf::strong_actor_ptr host;
     whereabouts where;
   };
 

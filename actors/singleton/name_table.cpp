@@ -163,7 +163,7 @@ bool name_table::retire(const std::shared_ptr<proxy_state>& proxy) {
   return true;
 }
 
-caf::strong_actor_ptr name_table::requests_to(const caf::strong_actor_ptr& host, bool takes_calls) {
+caf::strong_actor_ptr name_table::requests_to(const caf::strong_actor_ptr& host) {
   if (!host || host->node() == sys_.node())
     return nullptr;
   caf::strong_actor_ptr made;
@@ -174,7 +174,7 @@ caf::strong_actor_ptr name_table::requests_to(const caf::strong_actor_ptr& host,
       return known;
     caf::actor_config cfg;
     known = made = caf::make_actor<net::remote_requests, caf::strong_actor_ptr>(
-      net::secret_actor_id(), sys_.node(), &sys_, cfg, host, takes_calls, mailbox_settings());
+      net::secret_actor_id(), sys_.node(), &sys_, cfg, host, mailbox_settings());
   }
   // Called at once if the link has ended already.
   host->get()->attach_functor([weak = weak_from_this(), raw = host.get()] {

@@ -102,9 +102,8 @@ public:
   [[nodiscard]] std::vector<proxy_news> take_news();
 
   /// The remote_requests by which handles reach singletons of another node, as long as this link
-  /// lasts; null for this node. `host`: that node's host actor. `takes_calls`: as in its hello.
-  [[nodiscard]] caf::strong_actor_ptr requests_to(const caf::strong_actor_ptr& host,
-                                                  bool takes_calls);
+  /// lasts; null for this node. `host`: that node's host actor.
+  [[nodiscard]] caf::strong_actor_ptr requests_to(const caf::strong_actor_ptr& host);
 
   /// The node's once_relay, made at the first call. Null after `close`.
   [[nodiscard]] caf::strong_actor_ptr relay();

@@ -180,7 +180,7 @@ TEST_CASE("R15: calls and other messages keep one order, and each reply finds it
   x.call(1, 0);
   reply_to(in(x.instance).next(), caf::make_message(x.front));
   const auto front_proxy = value_of<caf::strong_actor_ptr>(x.answer(1));
-  const auto link = make_passive<net::remote_requests>(*x.relay->home_system, x.host_proxy, true);
+  const auto link = make_passive<net::remote_requests>(*x.relay->home_system, x.host_proxy);
   auto& handle = dynamic_cast<net::remote_requests&>(*link->get());
   constexpr std::uint64_t count = 3000;
   const auto text_of = [](std::uint64_t i) {
@@ -221,7 +221,7 @@ TEST_CASE("a full link refuses requests, counts dropped messages, and then recov
   const auto settings = std::make_shared<const net::mailbox_settings>(net::mailbox_settings{
     {}, [dropped](const auto&, std::uint64_t count, const auto&) { *dropped += count; }});
   const auto link =
-    make_passive<net::remote_requests>(*x.relay->home_system, x.host_proxy, true, settings);
+    make_passive<net::remote_requests>(*x.relay->home_system, x.host_proxy, settings);
   auto& handle = dynamic_cast<net::remote_requests&>(*link->get());
   const auto text = caf::make_message(std::string(size, 'x'));
   const auto pass = [&](caf::message_id id, std::size_t known_bytes) {

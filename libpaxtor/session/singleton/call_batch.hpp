@@ -32,13 +32,13 @@ struct call_item {
     reply = 5,    ///< `content` is the answer to the call.
     taken = 6,    ///< The first call has gone to an instance, so a reply follows.
     returned = 7, ///< No instance has seen the first call, and none will.
-    // To a host, since 0.5.0.
+    // To a host.
     time_left = 8, ///< The call that follows has its deadline in `target` microseconds.
-    // Any other message, since 0.6.0. `number` is CAF's message id, and `target` the receiver.
+    // Any other message. `number` is CAF's message id, and `target` the receiver.
     message = 9,
     stage_reply = 10, ///< The same with a sender of the reader's node: a reply of CAF 0.17.
     envelope = 11,    ///< The next of those has the sender `number` and the stage `target`, or 0.
-    // To a host, since 0.9.0. An older one skips it, and runs the call however late it is.
+    // To a host.
     soft_time_left = 12, ///< As `time_left`, for a soft deadline.
     trace = 13,          ///< `content` is the traceparent of the call that follows.
     /// The call that follows has waited for `target` microseconds, with the ticket `number`.

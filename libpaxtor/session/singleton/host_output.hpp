@@ -110,8 +110,8 @@ struct open_passage {
   passage_for senders;
 };
 
-/// No singleton has this token. A peer of any release that is asked to let go of it only answers,
-/// behind all that it has sent before. So the question is a *probe* of its link.
+/// No singleton has this token. A peer that is asked to let go of it only answers, behind all that
+/// it has sent before. So the question is a *probe* of its link.
 inline constexpr token probe_token{~std::uint64_t{0}};
 
 /// Ask the peer to stop sending. The driver passes its answer to `on_let_go`.

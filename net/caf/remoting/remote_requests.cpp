@@ -56,10 +56,9 @@ caf::error outcome_unknown(const std::string& cause) {
 } // namespace
 
 remote_requests::remote_requests(caf::actor_config& cfg, caf::strong_actor_ptr host,
-                                 bool takes_calls, std::shared_ptr<const mailbox_settings> settings)
+                                 std::shared_ptr<const mailbox_settings> settings)
     : passive_actor(cfg),
       host_(std::move(host)),
-      takes_calls_(takes_calls),
       queue_(settings ? new backlog{{}, settings} : nullptr),
       waited_(settings ? new backlog{{}, std::move(settings), true} : nullptr),
       broker_(broker_of(*host_->home_system)),
@@ -73,7 +72,7 @@ bool remote_requests::pass_on(caf::mailbox_element_ptr& what, caf::actor_control
       && refuse_for_link(*queue, *what, to, context))
     return true;
   backlog::share queued{queue, waiting_message_bytes + bytes};
-  if (takes_calls_ && (is_call(*what) || is_hint(*what)))
+  if (is_call(*what) || is_hint(*what))
     return pass_in_batch(what, to, context, std::move(queued));
   requests stale;
   caf::actor broker;
@@ -81,9 +80,7 @@ bool remote_requests::pass_on(caf::mailbox_element_ptr& what, caf::actor_control
     std::lock_guard guard{mutex_};
     if (ended_)
       return false;
-    if (is_hint(*what)) {
-      // Its loss does not count.
-    } else if (!what->mid.is_request() || !what->sender) {
+    if (!what->mid.is_request() || !what->sender) {
       ++sent_;
       if (!std::exchange(asking_, true))
         ask_host();
@@ -269,7 +266,7 @@ std::uint64_t remote_requests::end() {
     left = open_->all.link_ended(this);
   }
   // If this node leaves, no call will take them along.
-  if (takes_calls_)
+  if (broker)
     send_order(broker, {call_order::release_hints{}});
   give_up(std::move(left), link_closed);
   cleanup(caf::exit_reason::remote_link_unreachable, nullptr);

@@ -24,7 +24,8 @@ namespace paxtor::net {
 
 /// One for each link to a node that hosts singletons in use here; it ends with the link. CAF tells
 /// nobody of a request whose answer was lost with a link. So it is remembered here until the answer
-/// comes, and whatever is open when the link ends is answered by errc::outcome_unknown (R8).
+/// comes, and whatever is open when the link ends is answered by errc::outcome_unknown (R8). Calls
+/// only pass through: `call_links` remembers those.
 ///
 /// How it sees answers: in CAF 0.17 each request names this actor as the stage that its answer goes
 /// by. CAF 1.x has no stages; there the broker, which reads all that comes, tells `answered`.
@@ -33,9 +34,8 @@ namespace paxtor::net {
 /// that was sent, and its answer says that it has them.
 class remote_requests : public passive_actor {
 public:
-  /// `host`: the other node's host actor, whose proxy CAF ends with the link. `takes_calls`: that
-  /// node reads batches of calls. Then `call_links` remembers those, and not this actor.
-  remote_requests(caf::actor_config& cfg, caf::strong_actor_ptr host, bool takes_calls = false,
+  /// `host`: the other node's host actor, whose proxy CAF ends with the link.
+  remote_requests(caf::actor_config& cfg, caf::strong_actor_ptr host,
                   std::shared_ptr<const mailbox_settings> settings = nullptr);
 
   /// Passes `what` on to `to`, an actor of that node. False: the link is down, and `what` is as it
@@ -119,7 +119,6 @@ private:
   void ask_host();
 
   const caf::strong_actor_ptr host_;
-  const bool takes_calls_;
   /// Counts what waits in the broker's mailbox. Empty: there is no limit.
   const backlog::share queue_;
   /// The same for messages that have waited in a handle.
