@@ -91,10 +91,6 @@ caf::behavior host_actor::make_behavior() {
       }
     },
     [this](check_io_atom) { check_io(); },
-    [this](level_atom, std::uint64_t level) {
-      *durable_start_.level = level;
-      host_.on_level(level);
-    },
     [this](session::load_result& loaded) {
       if (loaded.problem.empty())
         host_.on_state_loaded(boot_now(), loaded.name, loaded.grant, std::move(loaded.state));
@@ -219,7 +215,6 @@ bool host_actor::is_urgent(const caf::mailbox_element& what) const {
   return content.match_elements<begin>() || content.match_elements<stop_singletons>()
          || content.match_elements<caf::down_msg>()
          || content.match_elements<registry::start_singleton>()
-         || content.match_elements<level_atom, std::uint64_t>()
          || content.match_elements<session::load_result>()
          || content.match_elements<no_starts_atom>();
 }

@@ -108,8 +108,8 @@ using made_atom = detail::atom<"pxMade">;
 /// One per node; detached. It drives session::host, which decides what happens to this node's
 /// singletons: this actor only spawns, monitors, kills and sends.
 ///
-/// Mailbox: start_singleton, hand_over, stop_singletons, level_atom and load_result of the session
-/// agent, and of any node ask_atom, first_call_atom, passage_atom, overflow_atom, failures_atom,
+/// Mailbox: start_singleton, hand_over, stop_singletons and load_result of the session agent, and
+/// of any node ask_atom, first_call_atom, passage_atom, overflow_atom, failures_atom,
 /// activity_atom, and (get_atom), whose answer says only that all that was sent before has come;
 /// retire_instance_atom of an instance; leaving_atom; time_moved_atom; made_atom; initialized_atom;
 /// surveyed_atom; status_atom.

@@ -215,7 +215,6 @@ TEST_CASE("host: a durable singleton can save, although its start came before th
   actors::begin hello;
   hello.agent = caf::actor{agent};
   caf::anon_send(host, hello);
-  caf::anon_send(host, actors::level_atom::value, std::uint64_t{2});
   caf::anon_send(
     host, registry::start_singleton{term::from_canonical("1"), token{7}, {"writer", {}, {}}});
   go.set_value();
