@@ -191,23 +191,18 @@ TEST_CASE("floats: an infinity in an exit reason does not block the node") {
 }
 
 #if CAF_VERSION_MAJOR < 1
-TEST_CASE("floats: a node of 0.2.0, which uses CAF's reader, gets what it got, or an error") {
+TEST_CASE("floats: special values fit before a singleton's times, and others have CAF's bytes") {
   node any;
-  const auto read_by_caf = [&](const caf::message& sent, caf::message& out) {
+  for (const auto number : {-0.0, infinity, std::nan(""), 1e-310}) {
     paxtor::blob bytes;
+    const auto sent = caf::make_message(number);
     REQUIRE(!paxtor::net::pack_arguments(*any.sys, sent, bytes, {.idle_ms = 7}));
+    caf::message got;
     paxtor::net::packed_times times;
-    REQUIRE(!paxtor::net::unpack_arguments(*any.sys, bytes, out, &times));
+    REQUIRE(!paxtor::net::unpack_arguments(*any.sys, bytes, got, &times));
+    CHECK(exact_text(got.get_as<double>(0)) == exact_text(number));
     CHECK(times.idle_ms == 7);
-    caf::binary_deserializer source{*any.sys, bytes.view().data(), bytes.view().size()};
-    return out.load(source);
-  };
-  caf::message got;
-  REQUIRE(!read_by_caf(caf::make_message(-0.0, 2.5F), got));
-  CHECK(exact_text(got.get_as<double>(0)) == exact_text(0));
-  CHECK(exact_text(got.get_as<float>(1)) == exact_text(2.5));
-  for (const auto number : {infinity, std::nan(""), 1e-310})
-    CHECK(read_by_caf(caf::make_message(number), got) == caf::sec::unknown_type);
+  }
 
   const auto usual = caf::make_message(sample{0.1F, {0, -1e300, 3e-308, 1.0 / 3}, {0.1L}}, "text");
   paxtor::net::byte_buffer ours;

@@ -13,7 +13,7 @@
 
 #include "actors/durable/durable_types.hpp"
 #include "net/caf/remoting/broker.hpp"
-#include "net/caf/remoting/node_alias.hpp"
+#include "net/caf/remoting/wire_frames.hpp"
 #include "net/caf/runtime/actor_ids.hpp"
 #include "net/caf/runtime/actor_types.hpp"
 #include "net/caf/runtime/own_actor.hpp"
@@ -432,53 +432,35 @@ TEST_CASE("own network: our wires ignore the options of the middleman") {
     REQUIRE(caller.ask(worker, i) == i + 1);
 }
 
-TEST_CASE("own network: an earlier release sees another node id on a wire") {
+TEST_CASE("own network: a handshake has the flags and the alias that release 0.9.0 expects") {
   namespace net = paxtor::net;
   node ours; // First, because it registers the types that CAF 1.x needs.
   program plain;
-  auto& sys = *ours.sys;
-  const auto bytes_of = [&sys](auto... values) {
+  const auto bytes_of = [&ours](auto... values) {
     net::byte_buffer bytes;
-    caf::binary_serializer sink{sys, bytes};
+    caf::binary_serializer sink{*ours.sys, bytes};
     REQUIRE(net::inspects(sink, values...));
-    return std::string{net::text_view(bytes)};
+    return bytes;
   };
-  const auto header_of = [&](net::frame_kind kind, const std::string& payload) {
-    return bytes_of(
-      net::frame_header{kind, 0, static_cast<std::uint32_t>(payload.size()), 0, 0, 1});
+  const auto header_with = [](std::uint8_t flags) {
+    return net::frame_header{net::frame_kind::client_handshake, flags, 0, 0, 0, 0};
   };
-  net::node_alias wire{sys};
-  const auto sent = [&](net::frame_kind kind, const std::string& payload) {
-    auto frame = header_of(kind, payload) + payload;
-    wire.on_sending(frame);
-    return frame.substr(caf::io::basp::header_size);
-  };
-  const auto received = [&](net::frame_kind kind, std::string payload) {
-    auto header = header_of(kind, payload);
-    wire.on_received(header);
-    wire.on_received(payload);
-    return payload;
-  };
-  constexpr auto handshake = net::frame_kind::client_handshake;
-  constexpr auto direct = net::frame_kind::direct_message;
-  const auto real = bytes_of(sys.node());
-  const auto alias = sent(handshake, real);
-  CHECK(alias != real);
-  // A string with the bytes of both ids, and then a node id.
-  const auto message = std::string(net::caf_version < 10000 ? 1 : 0, '\0')
-                       + bytes_of(caf::make_message(real + alias, sys.node()));
-  const auto translated = message.substr(0, message.size() - real.size()) + alias;
-  SUBCASE("an earlier release, for which a string stays as it is") {
-    received(handshake, bytes_of(plain.sys.node()));
-    CHECK(sent(direct, message) == translated);
-    CHECK(received(direct, translated) == message);
-    CHECK(received(direct, message) == translated);
-  }
-  SUBCASE("this release") {
-    CHECK(received(handshake, alias) == real);
-    CHECK(received(direct, translated) == translated);
-    CHECK(sent(direct, message) == message);
-  }
+  const auto real = bytes_of(ours.sys->node());
+  auto alias = real;
+  alias.at(alias.size() - net::node_id_mark.size()) =
+    static_cast<net::byte_buffer::value_type>(0xb6);
+  auto expected = bytes_of(header_with(0x88));
+  net::append_text(expected, net::text_view(alias));
+  auto frame = bytes_of(header_with(0), ours.sys->node());
+  net::finish_handshake(frame);
+  CHECK(frame == expected);
+
+  for (const std::uint8_t older : {std::uint8_t{0}, net::frame_flag::offers})
+    CHECK_FALSE(net::accept_handshake(header_with(older), alias));
+  auto without_alias = bytes_of(plain.sys.node());
+  CHECK_FALSE(net::accept_handshake(header_with(0x88), without_alias));
+  CHECK(net::accept_handshake(header_with(0x88), alias));
+  CHECK(alias == real);
 }
 
 TEST_CASE("own config: the content of another release overrides nothing that the code registers") {

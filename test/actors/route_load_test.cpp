@@ -10,7 +10,6 @@
 
 #include "net/caf/remoting/modules.hpp"
 #include "net/caf/remoting/wire_flush.hpp"
-#include "net/caf/remoting/wire_frames.hpp"
 #include "test/actors/logged_by.hpp"
 #include "test/actors/route_world.hpp"
 #include "test/actors/tcp_line.hpp"
@@ -305,30 +304,29 @@ TEST_CASE_FIXTURE(distant_members, "routes: a message with 120000 handles arrive
   CHECK(test::wait<caf::actor>(self->request(caller.named("back"), 5 * patience, members)).value
         == members.back());
 }
-
-TEST_CASE_FIXTURE(distant_members, "routes: release 0.6.0 gets one list of offers in a frame") {
-  using namespace std::string_view_literals;
-  // A header begins with its kind, two zeros, its flags and its length. 0x08 is `offer_lists`.
-  test::tcp_line older{[](std::span<char> chunk, bool is_answer) {
-    const std::string_view text{chunk.data(), chunk.size()};
-    if (const auto handshake = text.find("\0\0\0\x88"sv); is_answer && handshake <= 1)
-      chunk[handshake + 3] = '\x80';
-    for (const auto header : {"\2\0\0\x88\0"sv, "\2\0\0\xc8\0"sv})
-      if (!is_answer && text.find(header) != std::string_view::npos)
-        journal::note("several lists");
-  }};
-  site old{&cluster, "old", true, older.in_front()};
-  teach(old.named("old"), [](auto*) -> caf::message_handler {
-    return {[](const roster& members) { return members.back(); }};
-  });
-  roster members(paxtor::net::max_offers_per_list, caller.spawn("member"));
-  members.push_back(caller.spawn("last"));
-  const caf::scoped_actor self{caller.system()};
-  CHECK(test::wait<caf::actor>(self->request(caller.named("old"), 5 * patience, members)).value
-        == members.back());
-  CHECK_FALSE(journal::has("several lists"));
-}
 #endif
+
+TEST_CASE_FIXTURE(distant_members,
+                  "routes: the handshake of an old release is refused with advice") {
+  using namespace std::string_view_literals;
+  std::atomic<bool> is_old = true;
+  // A header begins with its kind, two zeros and its flags. Release 0.6.0 sets only 0x80.
+  test::tcp_line wires{[&](std::span<char> chunk, bool is_answer) {
+    const std::string_view text{chunk.data(), chunk.size()};
+    if (const auto handshake = text.find("\0\0\0\x88"sv); is_old && is_answer && handshake <= 1) {
+      chunk[handshake + 3] = '\x80';
+      journal::note("old handshake");
+    }
+  }};
+  site host{&cluster, "host", true, wires.in_front()};
+  const auto log = test::logged_by([&] {
+    caf::anon_send(caller.named("host"), 1.0, 2.0);
+    REQUIRE(journal::awaits("old handshake"));
+    is_old = false;
+    CHECK(eventually([&] { return answers(caller.named("host")); }));
+  });
+  CHECK(log.find("before 0.9.0: upgrade that node") != std::string::npos);
+}
 
 /// Calls once, and quits.
 class visitor : public caf::event_based_actor {

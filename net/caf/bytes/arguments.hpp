@@ -18,9 +18,8 @@ namespace paxtor::net {
 /// The most bytes that arguments may have. A singleton that needs more asks for it in a message.
 inline constexpr std::size_t max_argument_bytes = std::size_t{64} << 10;
 
-/// A singleton's back-off and idle timeout. They travel behind the arguments, where hosts of
-/// versions that do not know them look at nothing: a logged command gets no field. A host of
-/// release a24e44a skips `idle_ms`.
+/// A singleton's back-off and idle timeout. They travel behind the arguments, so that a logged
+/// command needs no field for them. Those that 0.1.0 has stored may have no `idle_ms`.
 struct packed_times {
   std::uint64_t min_ms = 100;
   std::uint64_t max_ms = 30'000;

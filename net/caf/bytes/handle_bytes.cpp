@@ -80,8 +80,7 @@ caf::strong_actor_ptr named_handle_at(caf::actor_system& sys, const written_hand
   return found && dynamic_cast<named_handle*>(found->get()) != nullptr ? found : nullptr;
 }
 
-written_handles read_handles(caf::actor_system& sys, std::string_view bytes,
-                             std::initializer_list<payload_part> parts) {
+written_handles read_handles(caf::actor_system& sys, std::string_view bytes, payload_part part) {
   written_handles found;
   handle_noter noter{found};
   caf::proxy_registry no_proxies{sys, noter};
@@ -98,9 +97,7 @@ written_handles read_handles(caf::actor_system& sys, std::string_view bytes,
     found.push_back({bytes.size() - source.remaining(), node, node == sys.node() ? id : 0});
   }};
   try {
-    for (const auto part : parts)
-      if (!skip_part(source, part, spotter))
-        break;
+    skip_part(source, part, spotter);
   } catch (...) {
     // The node that delivers the message reports it.
   }
@@ -121,8 +118,8 @@ std::string named_handles_trailer(caf::actor_system& sys, std::string_view messa
       trailer += definition;
     }
   }
-  // A user's text that looks like a trailer must not be the last one. Nodes of all releases compare
-  // the bytes of arguments, so the mark counts wherever it is.
+  // A user's text that looks like a trailer must not be the last one. Arguments are compared with
+  // stored ones byte by byte, so the mark counts wherever it is.
   if (is_needed || !trailer.empty()
       || ::memmem(message.data(), message.size(), named_handles_mark.data(),
                   named_handles_mark.size())
@@ -141,7 +138,7 @@ void blank_named_handles(caf::actor_system& sys, byte_buffer& message,
       continue;
     }
     const auto offset = written.end - whole_handle_bytes;
-    // An earlier release then refuses a handle of an unknown node. Zeros would be a null handle.
+    // Stored arguments have these bytes. Zeros would be a null handle.
     std::memset(&message[offset], 1, actor_id_bytes);
     std::memset(&message[offset + process_id_offset], 1, process_id_bytes + host_id_bytes);
   }

@@ -5,10 +5,9 @@
 /// inspectors find them (handle_spotter.hpp).
 ///
 /// A named handle travels with its definition, in the message's trailer. The reader puts its own
-/// handle of that singleton in its place. Releases before 0.5.0 ignore the definition.
+/// handle of that singleton in its place.
 
 #include <cstddef>
-#include <initializer_list>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -41,12 +40,12 @@ struct written_handle {
 
 using written_handles = std::vector<written_handle>;
 
-/// The values of which CAF's protocol builds a payload. `stage_list` has no bytes in CAF 1.x.
-enum class payload_part { node, stage_list, message, error };
+/// The parts of a message in CAF's protocol. `stage_list` has no bytes in CAF 1.x.
+enum class payload_part { stage_list, message };
 
-/// Reads these parts, up to the first value that this program cannot read. It makes no proxy.
+/// Reads one part, up to the first value that this program cannot read. It makes no proxy.
 [[nodiscard]] written_handles read_handles(caf::actor_system& sys, std::string_view bytes,
-                                           std::initializer_list<payload_part> parts);
+                                           payload_part part);
 
 /// Null unless it is a named handle of this node. REQUIRES: CAF has just written it.
 [[nodiscard]] caf::strong_actor_ptr named_handle_at(caf::actor_system& sys,

@@ -33,7 +33,7 @@ caf::error check_layout(const caf::message& message, std::string_view bytes, std
                         tail_check is_tail, const auto& has_layout) {
   if (!has_user_type(message))
     return {};
-  // Paxtor 0.2.0 sends no layout. Then only the length can tell.
+  // What Paxtor 0.2.0 has stored has no layout. Then only the length can tell.
   const auto sent = take_layout(bytes);
   if (sent ? has_layout(*sent) : rest.empty() || (is_tail != nullptr && is_tail(rest)))
     return {};
@@ -61,8 +61,8 @@ namespace {
 
 using namespace std::string_view_literals;
 
-/// The start of a message of one type: type number 0, the name's length, and the name. An old
-/// node puts the name into its error. Saved replies and arguments have it, so it must never change.
+/// The start of a message of one type: type number 0, the name's length, and the name. Saved
+/// replies and arguments have it, so it must never change.
 constexpr auto float_prefix =
   "\0\0\x3f@<>+infinity, NaN or subnormal number, which needs Paxtor 0.3.0"sv;
 static_assert(float_prefix.size() == 3 + std::size_t{float_prefix[2]});
@@ -330,7 +330,7 @@ static plain_message inspect_plain(caf::actor_system& sys, const caf::message& m
   // A peer could have a number and a node id echoed. Only CAF's reader tells those from a handle.
   if (std::ranges::any_of(plain.handles,
                           [&](const auto& written) { return written.node != sys.node(); })) {
-    const auto read = read_handles(sys, text_view(plain.bytes), {payload_part::message});
+    const auto read = read_handles(sys, text_view(plain.bytes), payload_part::message);
     for (auto& written : plain.handles)
       if (const auto same = std::ranges::lower_bound(read, written.end, {}, &written_handle::end);
           written.node != sys.node() && (same == read.end() || same->id != written.id))
@@ -345,22 +345,13 @@ static plain_message inspect_plain(caf::actor_system& sys, const caf::message& m
   return plain;
 }
 
-bool skip_part(caf::binary_deserializer& source, payload_part part, handle_spotter& spotter) {
+void skip_part(caf::binary_deserializer& source, payload_part part, handle_spotter& spotter) {
   float_reader reader{source};
   reader.report_to(spotter);
   spotter.on_other();
-  const auto skip = [&reader](auto&& value) { return !reader(value); };
-  switch (part) {
-    case payload_part::node:
-      return skip(caf::node_id{});
-    case payload_part::stage_list:
-      return skip(stages{});
-    case payload_part::message:
-      return skip(caf::message{});
-    case payload_part::error:
-      return skip(caf::error{});
-  }
-  return false;
+  stages behind;
+  caf::message content;
+  (void)(part == payload_part::stage_list ? reader(behind) : reader(content));
 }
 
 static caf::error read_values(caf::binary_deserializer& source, caf::message& out,
@@ -433,7 +424,7 @@ caf::error write_message(caf::actor_system& sys, const caf::message& message, by
     return error_of(sink);
   // CAF's binary writer has no hook, so only a reader can tell where they are.
   if (has_named_handle(sys, found))
-    found = read_handles(sys, text_view(out).substr(start), {payload_part::message});
+    found = read_handles(sys, text_view(out).substr(start), payload_part::message);
   if (const auto prefix = release_prefix(sys.config()); !prefix.empty())
     convert_type_ids(prefix, out, start, type_numbers::portable);
   trailer = named_handles_trailer(sys, text_view(out).substr(start), found);
@@ -453,20 +444,9 @@ static plain_message inspect_plain(caf::actor_system& sys, const caf::message& m
   return plain;
 }
 
-bool skip_part(caf::binary_deserializer& source, payload_part part, handle_spotter& spotter) {
-  const auto reader = make_spotting_reader(source, spotter);
-  const auto skip = [&reader](auto value) { return reader->apply(value); };
-  switch (part) {
-    case payload_part::node:
-      return skip(caf::node_id{});
-    case payload_part::stage_list:
-      return true;
-    case payload_part::message:
-      return skip(caf::message{});
-    case payload_part::error:
-      return skip(caf::error{});
-  }
-  return false;
+void skip_part(caf::binary_deserializer& source, payload_part part, handle_spotter& spotter) {
+  if (caf::message content; part == payload_part::message)
+    (void)make_spotting_reader(source, spotter)->apply(content);
 }
 
 static caf::error read_values(caf::binary_deserializer& source, caf::message& out,

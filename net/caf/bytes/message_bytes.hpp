@@ -6,10 +6,10 @@
 /// and changes NaN and -0. Both versions change subnormal numbers.
 ///
 /// With 0.17, every value travels. A message without such values has CAF's own bytes. For the
-/// others there are two additions, chosen for what a node of 0.2.0 does with them:
-/// - -0 is written as 0, and a trailer lists the signs. An old node ignores it, and reads 0.
+/// others there are two additions, which saved replies and arguments have too:
+/// - -0 is written as 0, and a trailer lists the signs.
 /// - A message with an infinity, a NaN or a subnormal number has the bits of IEEE 754, behind a
-///   prefix that looks like an unknown type. An old node refuses that message.
+///   prefix that looks like an unknown type.
 ///
 /// CAF 1.x lets nobody replace its binary form. There a message is checked before it is written.
 ///
@@ -59,9 +59,8 @@ struct plain_message {
 [[nodiscard]] plain_message write_plain_message(caf::actor_system& sys,
                                                 const caf::message& message);
 
-/// Reads one part, and drops it. False: it cannot be read. Throws what an `inspect` throws.
-[[nodiscard]] bool skip_part(caf::binary_deserializer& source, payload_part part,
-                             handle_spotter& spotter);
+/// Reads one part as far as it can, and drops it. Throws what an `inspect` throws.
+void skip_part(caf::binary_deserializer& source, payload_part part, handle_spotter& spotter);
 
 inline constexpr std::string_view changed_type_text =
   "a type has other fields here than in the program that wrote it: add a struct with a new name, "

@@ -3,8 +3,8 @@
 /// \file
 /// CAF writes a struct's fields one behind the other, so a reader with other fields would take the
 /// wrong bytes. A message with a user's type therefore ends with a hash of its layout: the kinds of
-/// all its values in their order, and with CAF 1.x also the names of fields and types. A node of
-/// 0.2.0 ignores it. Saved replies and arguments have it too, so the hash must never change.
+/// all its values in their order, and with CAF 1.x also the names of fields and types. Saved
+/// replies and arguments have it too, so the hash must never change.
 
 #include <cstddef>
 #include <cstdint>

@@ -142,10 +142,9 @@ private:
     lost_message one{"sent", {}, {}, from, to, id};
     const bool stays_inside = !is_outside(to);
     const auto hop = to ? hop_to(route_key(*to), stays_inside) : next_hop{};
-    // Only the actor's own node can judge it, and an earlier release would not.
+    // Only the actor's own node can judge it.
     const bool is_barred = flags == frame_flag::unverified
-                           && (hop.wire == nullptr || !hop.wire->reads_offers
-                               || hop.wire->peer != route_key(to->node()));
+                           && (hop.wire == nullptr || hop.wire->peer != route_key(to->node()));
     if (is_barred || (hop.wire == nullptr && !hop.borrowed)) {
       drop_elsewhere(from, what);
       return answer_with(one, undeliverable(to ? to->id() : caf::invalid_actor_id));
@@ -183,7 +182,7 @@ private:
     calls_.release_hints_for(to.node);
     const bool is_peer = wire.peer == route_key(to.node);
     const bool returns = is_peer && one.from && one.from->node() == to.node;
-    const auto envelope = is_peer && wire.reads_offers && to.flags == frame_flag::stays_inside
+    const auto envelope = is_peer && to.flags == frame_flag::stays_inside
                             ? envelope_for(one.from, behind, returns)
                             : std::nullopt;
     passed_handles handles;
@@ -268,6 +267,14 @@ private:
     const auto from = data.handle;
     std::string why = "an invalid CAF message header";
     set_context(from);
+    if (is_payload(data) && basp::is_handshake(this_context->hdr)
+        && !accept_handshake(this_context->hdr, data.buf)) {
+      refused_.log(level::warn, "closing a connection for user messages from a release before "
+                                "0.9.0: upgrade that node");
+      connection_cleanup(from, caf::sec::incompatible_versions);
+      close(from);
+      return;
+    }
     if (is_second(data)) {
       log(level::info, "closing a duplicate connection for user messages");
       connection_cleanup(from, caf::sec::none);
@@ -334,13 +341,13 @@ private:
     await_header(data.handle);
     if (header.operation == frame_kind::monitor_message) {
       on_monitor(*ends, header.dest_actor);
-    } else if (ends->goal != this_node()) {
-      relay(header, *ends, std::move(handles), text_view(data.buf), source);
     } else if (header.operation == frame_kind::down_message) {
       caf::error reason;
       if (!inspects(source, reason))
         reason = caf::exit_reason::unknown;
       on_remote_down(*ends, header.source_actor, reason);
+    } else if (ends->goal != this_node()) {
+      relay(header, *ends, std::move(handles), text_view(data.buf), source);
     } else if (header.dest_actor == notice_receiver) {
       on_notice(*ends, unread_bytes(source));
     } else if (header.dest_actor == batch_receiver
@@ -371,8 +378,6 @@ private:
   void relay(const basp::header& header, const frame_ends& ends, passed_handles handles,
              std::string_view payload, caf::binary_deserializer& source) {
     const auto hop = hop_for_transit(header, ends);
-    if (header.operation == frame_kind::down_message)
-      return send_frame(hop.wire, header, payload);
     if (hop.wire == nullptr) {
       if (hop.borrowed)
         reveal(handles);

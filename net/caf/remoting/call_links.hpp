@@ -55,7 +55,7 @@ public:
   /// Call it before any other message to that node. That may end an instance, whose last save
   /// should erase the receipts.
   void release_hints_for(const caf::node_id& node);
-  /// REQUIRES: `node` has a direct wire, and runs 0.6.0 or later.
+  /// REQUIRES: `node` has a direct wire.
   void add_message(const caf::node_id& node, const session::call_item& envelope,
                    const session::call_item& item, const wire_broker::passed_handles& handles);
 

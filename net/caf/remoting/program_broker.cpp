@@ -446,7 +446,7 @@ private:
     if (is_message) {
       note_way_back(ends->hop, {ends->origin, header.source_actor});
       for (const auto& stage :
-           read_handles(system(), unread_bytes(source), {payload_part::stage_list}))
+           read_handles(system(), unread_bytes(source), payload_part::stage_list))
         note_way_back(ends->hop, {stage.node, stage.id});
     }
     const auto* known = find_served(ends->goal, id);
@@ -572,7 +572,7 @@ private:
   /// For each peer, the nodes behind our wires for which it takes this node as a route.
   std::map<caf::node_id, std::set<caf::node_id>> introduced_;
   std::map<caf::io::connection_handle, waiting_frames> waiting_;
-  /// A gateway of an earlier release sends no notice. That delays each actor only once.
+  /// The notice or the wire may never come. That delays each actor only once.
   std::set<std::pair<caf::io::connection_handle, caf::actor_id>> awaited_in_vain_;
   /// The peer from which a sender of a third node has come: the recent ones, and the older ones.
   std::array<std::map<actor_ids, caf::node_id>, 2> ways_back_;

@@ -1,7 +1,6 @@
 #include "net/caf/remoting/wire.hpp"
 
 #include <algorithm>
-#include <span>
 #include <utility>
 
 #include <netinet/in.h>
@@ -14,9 +13,9 @@
 #include <caf/make_counted.hpp>
 
 #include "net/caf/remoting/modules.hpp"
-#include "net/caf/remoting/node_alias.hpp"
 #include "net/caf/remoting/read_ahead_policy.hpp"
 #include "net/caf/remoting/unsent_frames.hpp"
+#include "net/caf/remoting/wire_frames.hpp"
 #include "net/caf/runtime/types.hpp"
 #include "net/telemetry/log.hpp"
 
@@ -147,7 +146,6 @@ public:
   wire_scribe(nw::default_multiplexer& loop, int fd, std::shared_ptr<wire_table> table,
               node_id peer, Args... args)
       : eager_scribe(fd, peer),
-        alias_(loop.system()),
         stream_(loop, fd, std::move(args)...),
         ticket_(std::move(table), fd, peer) {}
 
@@ -164,31 +162,23 @@ public:
 
   byte_buffer& wr_buf() override {
     if (stream_.newest_frames().size() >= unsent_frames::chunk_bytes) {
-      translate_new_bytes();
       cut_if_memory_ends();
       (void)stream_.backlog().open_chunk();
     }
-    new_bytes_begin_ = std::min(new_bytes_begin_, stream_.newest_frames().size());
     return stream_.newest_frames();
   }
 
   std::uint64_t backlog_bytes() const override { return stream_.backlog_bytes(); }
 
   void flush() override {
-    translate_new_bytes();
+    // The first frame is the handshake, and CAF writes that of the calling side.
+    if (!stream_.wr_buf().empty() && !std::exchange(has_greeted_, true))
+      finish_handshake(stream_.wr_buf());
     stream_.flush(this);
     stream_.refill();
   }
 
-  void try_to_write() override {
-    translate_new_bytes();
-    stream_.try_to_write();
-  }
-
-  bool consume(executor* context, const void* bytes, std::size_t size) override {
-    alias_.on_received(characters_of(rd_buf()).first(size));
-    return eager_scribe::consume(context, bytes, size);
-  }
+  void try_to_write() override { stream_.try_to_write(); }
 
   void add_to_loop() override { stream_.activate(this); }
   void remove_from_loop() override { stream_.passivate(); }
@@ -211,16 +201,6 @@ public:
   [[nodiscard]] std::uint64_t id() const { return ticket_.id(); }
 
 private:
-  static std::span<char> characters_of(byte_buffer& bytes) {
-    return {reinterpret_cast<char*>(bytes.data()), bytes.size()};
-  }
-
-  void translate_new_bytes() {
-    const auto unsent = characters_of(stream_.newest_frames());
-    const auto begin = std::exchange(new_bytes_begin_, SIZE_MAX);
-    alias_.on_sending(unsent.subspan(std::min(begin, unsent.size())));
-  }
-
   /// Some frames cannot be refused: errors, the protocol's, and those that a relay passes on. If
   /// they alone take half of the reserve, the peer has asked for more than it reads.
   void cut_if_memory_ends() {
@@ -237,9 +217,7 @@ private:
 
   /// The shortest backlog since only the reserve is left.
   std::uint64_t before_exhaustion_ = UINT64_MAX;
-  node_alias alias_;
-  /// The bytes before this offset of the write buffer are translated.
-  std::size_t new_bytes_begin_ = 0;
+  bool has_greeted_ = false;
   bool launched_ = false;
   // Declared in this order: the ticket goes before the stream closes the socket.
   wire_stream<Policy> stream_;

@@ -131,7 +131,7 @@ void wire_broker::end_turn() {
 // -- handshakes -----------------------------------------------------------------------------------
 
 byte_buffer wire_broker::server_handshake(const caf::node_id& node, caf::actor_id hub) {
-  // Before 0.5.0 a node checks these. It is either this program, or has CAF's default.
+  // CAF accepts those of this program, or else its default. See `begin_payload`.
   auto identifiers =
     caf::get_or(config(), option_prefix + "middleman.app-identifiers", std::vector<std::string>{});
   identifiers.emplace_back("generic-caf-app");
@@ -169,11 +169,6 @@ auto wire_broker::begin_payload(caf::io::new_data_msg& data) -> passed_handles {
   if (wire == wires_.end())
     throw std::runtime_error{"a message before the handshake"};
   return take_offers(wire->second, data.buf);
-}
-
-// Only a release before 0.5.0 sends heartbeats on a wire, and it may cut one that is silent.
-void wire_broker::handle_heartbeat() {
-  write_frame(this_context->hdl, {caf::io::basp::message_type::heartbeat, 0, 0, 0, 0, 0}, {});
 }
 
 // -- proxies --------------------------------------------------------------------------------------

@@ -58,7 +58,6 @@ public:
   void purge_state(const caf::node_id& node) override;
   void learned_new_node_directly(const caf::node_id& node, bool was_indirect) override;
   void learned_new_node_indirectly(const caf::node_id& /*node*/) override {}
-  void handle_heartbeat() override;
 
   [[nodiscard]] hidden_actors& local_actors() {
     return local_actors_;
@@ -88,10 +87,6 @@ protected:
   struct peer_wire {
     session::node_key peer{};
     caf::io::connection_handle connection;
-    /// False for a release before 0.6.0.
-    bool reads_offers = false;
-    /// False for a release before 0.7.0.
-    bool reads_offer_lists = false;
     /// The peer's id in the cluster.
     std::uint64_t node = 0;
     linked_member member{};
@@ -194,8 +189,6 @@ private:
   [[nodiscard]] peer_wire* wire_to(const std::optional<session::node_key>& peer);
   [[nodiscard]] std::vector<session::route_offer> make_offers(const peer_wire& wire,
                                                               const passed_handles& handles);
-  void append_with_offers(peer_wire& wire, frame_header header, std::string_view payload,
-                          const std::vector<session::route_offer>& offers);
   [[nodiscard]] passed_handles take_offers(const peer_wire& wire, byte_buffer& payload);
 
   /// Returns the actor's proxy.

@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstring>
 #include <span>
 #include <stdexcept>
 #include <utility>
 #include <variant>
 
 #include "libpaxtor/base/codec.hpp"
-#include "libpaxtor/session/singleton/call_batch.hpp"
 #include "net/caf/bytes/message_bytes.hpp"
 
 namespace paxtor::net {
@@ -19,20 +19,16 @@ constexpr std::size_t appendix_size_bytes = 4;
 /// A `node_key` begins with the process id, and has the highest byte of each number first.
 constexpr std::size_t host_offset_in_key = 4;
 
-written_handles handles_in_batch(caf::actor_system& sys, std::string_view batch) {
-  using kind = session::call_item::kind;
-  written_handles handles;
-  auto rest = batch;
-  while (const auto item = session::take_call_item(rest)) {
-    if (item->what != kind::call && item->what != kind::first_call && item->what != kind::reply)
-      continue;
-    for (auto& written :
-         read_handles(sys, item->content, {payload_part::stage_list, payload_part::message})) {
-      written.end += static_cast<std::size_t>(item->content.data() - batch.data());
-      handles.push_back(std::move(written));
-    }
-  }
-  return handles;
+constexpr std::size_t flags_offset_in_header = 3;
+constexpr std::string_view alias_mark = "\xb6\x1d\xe4\x92\x6c\xf3\x58\xa1";
+
+/// A handshake's payload begins with its node id, so the first mark is the one of that id.
+bool replace_mark(byte_buffer& handshake, std::string_view found, std::string_view wanted) {
+  const auto at = text_view(handshake).find(found);
+  if (at == std::string_view::npos)
+    return false;
+  std::memcpy(&handshake[at], wanted.data(), wanted.size());
+  return true;
 }
 
 } // namespace
@@ -73,6 +69,16 @@ bool has_paxtor(const session::node_key& node) {
   for (const char byte : node_id_mark)
     mark = mark << 8U | static_cast<unsigned char>(byte);
   return node.back() == mark;
+}
+
+void finish_handshake(byte_buffer& frame) {
+  frame.at(flags_offset_in_header) = static_cast<byte_buffer::value_type>(frame_flag::of_handshake);
+  (void)replace_mark(frame, node_id_mark, alias_mark);
+}
+
+bool accept_handshake(const frame_header& header, byte_buffer& payload) {
+  return (header.flags & frame_flag::of_handshake) == frame_flag::of_handshake
+         && replace_mark(payload, alias_mark, node_id_mark);
 }
 
 void append_text(byte_buffer& out, std::string_view bytes) {
@@ -141,32 +147,6 @@ std::vector<session::route_offer> read_offers(frame_header& header, byte_buffer&
   header.payload_len = static_cast<std::uint32_t>(bytes.size());
   header.flags &= static_cast<std::uint8_t>(~(frame_flag::offers | frame_flag::offer_lists));
   return offers;
-}
-
-written_handles handles_in_frame(caf::actor_system& sys, const frame_header& header,
-                                 std::string_view payload) {
-  using part = payload_part;
-  switch (header.operation) {
-    case frame_kind::server_handshake:
-    case frame_kind::client_handshake:
-      return read_handles(sys, payload, {part::node});
-    case frame_kind::direct_message:
-      if (header.dest_actor == batch_receiver)
-        return handles_in_batch(sys, payload);
-      return read_handles(sys, payload, {part::stage_list, part::message});
-    case frame_kind::routed_message:
-      if (header.dest_actor != notice_receiver)
-        return read_handles(sys, payload,
-                            {part::node, part::node, part::stage_list, part::message});
-      [[fallthrough]];
-    case frame_kind::monitor_message:
-      return read_handles(sys, payload, {part::node, part::node});
-    case frame_kind::down_message:
-      return read_handles(sys, payload, {part::node, part::node, part::error});
-    case frame_kind::heartbeat:
-      break;
-  }
-  return {};
 }
 
 } // namespace paxtor::net

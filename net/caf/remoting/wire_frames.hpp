@@ -22,7 +22,7 @@ using frame_header = caf::io::basp::header;
 using frame_kind = caf::io::basp::message_type;
 
 namespace frame_flag {
-/// The appendix has offers. In a handshake: the node reads these flags, as all do since 0.6.0.
+/// The appendix has offers.
 inline constexpr std::uint8_t offers = 0x80;
 /// No relay may pass the message on by a connection of its program.
 inline constexpr std::uint8_t stays_inside = 0x40;
@@ -30,17 +30,18 @@ inline constexpr std::uint8_t stays_inside = 0x40;
 inline constexpr std::uint8_t unverified = 0x20;
 /// On a program's connection: the appendix has the message's trailer (sealed_trailer.hpp).
 inline constexpr std::uint8_t sealed = 0x10;
-/// The appendix has several lists of offers, each as an appendix. In a handshake: the node reads
-/// that, as all do since 0.7.0.
+/// The appendix has several lists of offers, each as an appendix.
 inline constexpr std::uint8_t offer_lists = 0x08;
+/// In each handshake. Release 0.9.0 sends no offers to a peer without them.
+inline constexpr std::uint8_t of_handshake = offers | offer_lists;
 } // namespace frame_flag
 
 /// A batch of calls is a direct message to this actor id, which no actor has.
 inline constexpr caf::actor_id batch_receiver = ~caf::actor_id{0};
-/// A `route_notice` is a routed message to this one. Earlier releases pass it on, or drop it.
+/// A `route_notice` is a routed message to this one.
 inline constexpr caf::actor_id notice_receiver = batch_receiver - 1;
 /// A probe asks to monitor the actor whose id is its mark with this bit. There is no such actor, so
-/// every release answers at once with the report of its end.
+/// the peer answers at once with the report of its end.
 inline constexpr caf::actor_id probe_id_mark = caf::actor_id{1} << 62U;
 
 /// From one broker to another.
@@ -50,7 +51,7 @@ struct route_notice {
     release = 1,     ///< The sender gives `offers` back.
     invitation = 2,  ///< It asks for a wire to `node` at `endpoint`. Empty: it does not listen.
     barrier = 3,     ///< It has a direct wire now, and this is its last message through a relay.
-    barrier_ack = 4, ///< The barrier has arrived. Since 0.7.0 both have its serial in `offers`.
+    barrier_ack = 4, ///< The barrier has arrived. Both have its serial in `offers`.
     lent = 5,        ///< Its program has given the actors in `offers` to a client.
   };
 
@@ -79,8 +80,14 @@ bool inspects(Inspector& inspector, Values&... values) {
 
 /// The last bytes of the host id in our CAF node ids. The others are random.
 inline constexpr std::string_view node_id_mark = "\xb7\x1d\xe4\x92\x6c\xf3\x58\xa1";
-/// Whether the node has loaded Paxtor 0.5.0 or later. It need not be in this cluster.
+/// Whether the node has that mark. It need not be in this cluster.
 [[nodiscard]] bool has_paxtor(const session::node_key& node);
+
+/// Sets the flags of a handshake that is about to leave on a wire, and puts the *alias* of its node
+/// id in. That differs in one byte, and release 0.9.0 expects it there.
+void finish_handshake(byte_buffer& frame);
+/// Puts the peer's real node id in. False: it is of a release that is too old.
+[[nodiscard]] bool accept_handshake(const frame_header& header, byte_buffer& payload);
 
 void append_text(byte_buffer& out, std::string_view bytes);
 /// An appendix ends a payload, and is followed by its size.
@@ -96,9 +103,5 @@ inline constexpr std::size_t max_offers_per_list = 100'000;
 /// Takes them off the payload, and clears their flags. ERRORS: throws if they are malformed.
 [[nodiscard]] std::vector<session::route_offer> read_offers(frame_header& header,
                                                             byte_buffer& payload);
-
-/// For a frame to or from an earlier release, which sends no offers. It reads the whole payload.
-[[nodiscard]] written_handles handles_in_frame(caf::actor_system& sys, const frame_header& header,
-                                               std::string_view payload);
 
 } // namespace paxtor::net

@@ -24,15 +24,14 @@ bool outlasts_lease(int sweeps, const linked_member& member) {
 
 void wire_broker::learned_new_node_directly(const caf::node_id& node, bool /*was_indirect*/) {
   const auto peer = route_key(node);
-  auto& wire = wires_[peer] = {peer, this_context->hdl, this_context->hdr.has(frame_flag::offers),
-                               this_context->hdr.has(frame_flag::offer_lists)};
+  auto& wire = wires_[peer] = {peer, this_context->hdl};
   if (auto scribe = by_id(wire.connection))
     wire.node = peer_of(&*scribe).value;
   if (const auto hub = links_module::hub_of(system()); hub.find_linked)
     wire.member = hub.find_linked(wire.node).value_or(linked_member{});
   // Messages on the new wire must not overtake those that are still with a relay.
   for (const auto& relay : routes_.on_link_up(peer)) {
-    if (auto* by = wire_to(relay); by != nullptr && wire.reads_offers) {
+    if (auto* by = wire_to(relay)) {
       const auto serial = ++last_serial_;
       send_notice(by, peer, {route_notice::kind::barrier, {{{}, {}, serial}}});
       wire.barriers.on_sent(relay, serial);

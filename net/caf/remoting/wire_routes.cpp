@@ -1,7 +1,5 @@
 // The part of `wire_broker` that drives its `route_table`.
 
-#include <algorithm>
-#include <span>
 #include <utility>
 
 #include <caf/actor_cast.hpp>
@@ -56,10 +54,8 @@ auto wire_broker::hop_for_transit(const frame_header& header, const frame_ends& 
   const auto peer = route_key(ends.hop);
   const auto* from = wire_to(peer);
   auto hop = hop_to(receiver, header.has(frame_flag::stays_inside));
-  // An earlier release takes any peer that has named a node for a way to all its actors.
   if (hop.wire == nullptr && !hop.borrowed
-      && (header.dest_actor == notice_receiver || header.has(frame_header::named_receiver_flag)
-          || (from != nullptr && !from->reads_offers)))
+      && (header.dest_actor == notice_receiver || header.has(frame_header::named_receiver_flag)))
     hop = hop_to_node(ends.goal);
   if (hop.wire == nullptr || hop.wire != from)
     return hop;
@@ -128,7 +124,7 @@ auto wire_broker::borrow(const handle& proxy, bool is_sender) -> handle {
 
 std::vector<session::route_offer> wire_broker::make_offers(const peer_wire& wire,
                                                            const passed_handles& handles) {
-  const auto serial = wire.reads_offers ? ++last_serial_ : 0;
+  const auto serial = ++last_serial_;
   std::vector<session::route_offer> offers;
   for (const auto& [actor, is_sender] : handles) {
     note_progress();
@@ -151,28 +147,10 @@ void wire_broker::append_frame(const node_key& peer, frame_header header, std::s
   if (header.operation == frame_kind::direct_message
       || (header.operation == frame_kind::routed_message && header.dest_actor != notice_receiver))
     routes_.on_message_sent(peer);
-  const auto offers = make_offers(*wire, handles);
-  if (!wire->reads_offers) {
-    header.flags &= frame_header::named_receiver_flag;
-    return append_with_offers(*wire, header, payload, {});
-  }
-  if (wire->reads_offer_lists || offers.size() <= max_offers_per_list)
-    return append_with_offers(*wire, header, payload, offers);
-  // Release 0.6.0 would close the wire. It gets the other offers behind the message.
-  const auto empty_notice = notice_bytes(peer, {route_notice::kind::release});
-  for (std::span rest{offers}; !rest.empty();) {
-    const auto list = rest.first(std::min(rest.size(), max_offers_per_list));
-    append_with_offers(*wire, std::exchange(header, notice_header()),
-                       std::exchange(payload, text_view(empty_notice)), {list.begin(), list.end()});
-    rest = rest.subspan(list.size());
-  }
-}
-
-void wire_broker::append_with_offers(peer_wire& wire, frame_header header, std::string_view payload,
-                                     const std::vector<session::route_offer>& offers) {
-  const auto appendix = write_offers(offers, header);
+  const auto appendix = write_offers(make_offers(*wire, handles), header);
   header.payload_len = static_cast<std::uint32_t>(payload.size() + appendix.size());
-  auto& buffer = wire.barriers.hold_frames() ? wire.held.open_chunk() : get_buffer(wire.connection);
+  auto& buffer =
+    wire->barriers.hold_frames() ? wire->held.open_chunk() : get_buffer(wire->connection);
   caf::binary_serializer sink{system(), buffer};
   (void)inspects(sink, header);
   append_text(buffer, payload);
@@ -193,12 +171,7 @@ void wire_broker::send_frame(peer_wire* wire, const frame_header& header, std::s
 auto wire_broker::take_offers(const peer_wire& wire, byte_buffer& payload) -> passed_handles {
   auto& header = this_context->hdr;
   passed_handles handles;
-  if (!wire.reads_offers) {
-    header.flags &= frame_header::named_receiver_flag;
-    for (const auto& written : handles_in_frame(system(), header, text_view(payload)))
-      if (auto actor = learn_handle(written.node, written.id))
-        handles.push_back({std::move(actor)});
-  } else if (header.has(frame_flag::offers)) {
+  if (header.has(frame_flag::offers)) {
     for (const auto& offer : read_offers(header, payload))
       if (auto actor = offer.actor.node == self_ ? local_actors_.find(offer.actor.id)
                                                  : accept_offer(wire.peer, offer))
@@ -292,12 +265,8 @@ void wire_broker::deliver_unverified(bool is_lent,
 void wire_broker::on_monitor(const frame_ends& ends, caf::actor_id id) {
   const session::route_table::holder asker{route_key(ends.hop), route_key(ends.origin)};
   const actor_key key{route_key(ends.goal), id};
-  const auto* from = wire_to(asker.peer);
-  // As in `hop_for_transit`.
-  const auto guess =
-    from != nullptr && !from->reads_offers ? routes_.way_to_node(key.node) : std::nullopt;
-  const auto actor =
-    learn_handle(guess && guess != asker.peer ? *guess : node_key{}, ends.goal, id);
+  // The asker is no way to the actor.
+  const auto actor = learn_handle(node_key{}, ends.goal, id);
   if (!actor || !routes_.on_monitor(asker, key))
     send_down(asker, key,
               key.node == self_ ? caf::error{caf::exit_reason::unknown} : no_way_left());
@@ -383,7 +352,7 @@ byte_buffer wire_broker::notice_bytes(const node_key& goal, const route_notice& 
 }
 
 void wire_broker::send_notice(peer_wire* wire, const node_key& goal, const route_notice& notice) {
-  if (wire != nullptr && (wire->reads_offers || wire->peer != goal))
+  if (wire != nullptr)
     send_frame(wire, notice_header(), text_view(notice_bytes(goal, notice)));
 }
 
@@ -399,9 +368,7 @@ void wire_broker::on_notice(const frame_ends& ends, std::string_view bytes) {
         routes_.on_release(route_key(ends.hop), offer.actor, offer.serial);
       return carry_out(no_way_left());
     case route_notice::kind::invitation:
-      // A release before 0.5.0 also passes on what its program's peers send.
-      if (const auto hub = links_module::hub_of(system());
-          direct == nullptr && hub.link_to && has_paxtor(route_key(ends.hop))) {
+      if (const auto hub = links_module::hub_of(system()); direct == nullptr && hub.link_to) {
         if (!notice.endpoint.empty())
           hub.link_to(notice.node, notice.endpoint);
         else if (!hub.endpoint.empty())
@@ -416,8 +383,8 @@ void wire_broker::on_notice(const frame_ends& ends, std::string_view bytes) {
                     notice_bytes(origin, {route_notice::kind::barrier_ack, notice.offers}));
       return;
     case route_notice::kind::barrier_ack:
-      if (direct != nullptr) {
-        direct->barriers.on_arrived(notice.offers.empty() ? 0 : notice.offers.front().serial);
+      if (direct != nullptr && !notice.offers.empty()) {
+        direct->barriers.on_arrived(notice.offers.front().serial);
         send_held_frames(*direct);
       }
       return;

@@ -4,7 +4,7 @@
 /// The errors that a caller's node must tell from others with the same code.
 ///
 /// Each is marked by fixed words, which are a part of the wire format. An error has no other place
-/// for a mark: 0.3.0 compares these words, and reads only an error that has exactly one string.
+/// for a mark.
 
 #include <cstddef>
 #include <cstdint>
