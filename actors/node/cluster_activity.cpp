@@ -106,9 +106,7 @@ std::map<std::string, caf::actor> link_to_hosts(caf::scoped_actor& self, const c
   std::map<std::string, caf::actor> linked;
   for (const auto& [name, host] : hosts) {
     const auto peer = asker.numbers().peers.find(node_id{host->node_id});
-    if (peer && peer->hello.newest_level == 0)
-      missing[name] = "it runs a release before 0.3.0";
-    else if (peer && peer->host)
+    if (peer && peer->host)
       linked[name] = caf::actor_cast<caf::actor>(peer->host);
     else
       missing[name] = problems[name].empty() ? "there is no link to it" : problems[name];

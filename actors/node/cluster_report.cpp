@@ -15,7 +15,6 @@
 #include "actors/node/node.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/registry/commands.hpp"
-#include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "net/links/hub.hpp"
 
@@ -47,13 +46,14 @@ member_list without_node(member_list nodes, const std::string& name) {
   return nodes;
 }
 
-/// The version of Paxtor on each node, by the node's name.
+/// The version of Paxtor on each node, by the node's name. A node's own labels may leave no room
+/// for it.
 std::map<std::string, std::string> versions_of(const member_list& nodes) {
   std::map<std::string, std::string> result;
   for (const auto& node : nodes.members) {
     const auto label = node.labels.find(registry::version_label);
     if (node.open)
-      result.emplace(node.node, label != node.labels.end() ? label->second : "0.1.0");
+      result.emplace(node.node, label != node.labels.end() ? label->second : "unknown");
   }
   return result;
 }
@@ -86,8 +86,7 @@ std::vector<std::string> copies_of(const voter_set& all) {
 std::vector<std::string> ask_key_warnings(caf::scoped_actor& self, const cluster& asker,
                                           const cluster_counts& counts,
                                           const report_options& options) {
-  if (counts.states_near_limit + counts.stuck_outboxes == 0
-      || counts.level < registry::extended_cells_level)
+  if (counts.states_near_limit + counts.stuck_outboxes == 0)
     return {};
   const auto max_keys = options.is_command ? max_warned_keys_of_command : max_warned_keys_of_route;
   key_warnings found;
@@ -154,7 +153,7 @@ std::vector<std::string> ask_hold_warnings(caf::scoped_actor& self, const cluste
                                            const report_options& options) {
   const auto name = term::parse(counts.waiting_key);
   lock_report found;
-  if (!name || counts.level < registry::hold_level
+  if (!name
       || receive_into(found, asker.why(self, name->to_json(), {.deadline = options.patience}))
       || !found.singleton || found.singleton->problem != registry::held_problem)
     return {};
@@ -163,7 +162,6 @@ std::vector<std::string> ask_hold_warnings(caf::scoped_actor& self, const cluste
 
 /// One line about the one-way durable messages that their receivers have refused lately.
 std::vector<std::string> ask_refusal_warnings(caf::scoped_actor& self, const cluster& asker,
-                                              const cluster_counts& counts,
                                               const report_options& options) {
   using registry::record_order;
   constexpr std::chrono::minutes shown_for{15};
@@ -171,8 +169,7 @@ std::vector<std::string> ask_refusal_warnings(caf::scoped_actor& self, const clu
     std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now()) - shown_for;
   const key refusals = nlohmann::json::parse(record_order::refusals_key);
   key_history found;
-  if (counts.level < registry::message_orders_level
-      || receive_into(
+  if (receive_into(
         found, asker.history(self, refusals, {.since = since, .deadline = options.patience})))
     return {};
   std::erase_if(found.orders, [](const event& order) {
@@ -234,7 +231,7 @@ caf::expected<status_report> ask_status(caf::actor_system& sys, const cluster& a
   const auto warn = [&report](const std::vector<std::string>& lines) {
     std::ranges::copy(lines, std::back_inserter(report.warnings));
   };
-  warn(node_warnings(members->nodes, report.voters, report.counts.level));
+  warn(node_warnings(members->nodes, report.voters));
   const auto [guarded, unguarded] = split_by_rights(members->nodes, report.voters);
   report.require_operator = !guarded.empty() && unguarded.empty();
   if (!guarded.empty() && !unguarded.empty())
@@ -251,7 +248,7 @@ caf::expected<status_report> ask_status(caf::actor_system& sys, const cluster& a
   warn(ask_hold_warnings(self, asker, report.counts, options));
   warn(restart_warnings(report.counts, members->nodes));
   warn(ask_key_warnings(self, asker, report.counts, options));
-  warn(ask_refusal_warnings(self, asker, report.counts, options));
+  warn(ask_refusal_warnings(self, asker, options));
   return report;
 }
 

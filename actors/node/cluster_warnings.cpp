@@ -9,7 +9,6 @@
 #include "actors/config/plan.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/registry/cells/stuck_text.hpp"
-#include "libpaxtor/registry/level.hpp"
 
 namespace paxtor::actors {
 
@@ -126,8 +125,7 @@ std::vector<std::string> restart_warnings(const cluster_counts& counts, const me
     + "spread the keys over several clusters"};
 }
 
-std::vector<std::string> node_warnings(const member_list& nodes, const voter_set& voters,
-                                       std::uint64_t level) {
+std::vector<std::string> node_warnings(const member_list& nodes, const voter_set& voters) {
   auto warnings = data_dir_warnings(nodes);
   for (const auto& voter : voters.voters)
     if (!voter.alive)
@@ -135,8 +133,7 @@ std::vector<std::string> node_warnings(const member_list& nodes, const voter_set
   if (voters.needs_token_floor_above)
     warnings.push_back(token_floor_warning(*voters.needs_token_floor_above));
   std::ranges::move(clock_warnings(nodes), std::back_inserter(warnings));
-  if (level >= registry::stored_cells_level)
-    std::ranges::move(disk_warnings(voters), std::back_inserter(warnings));
+  std::ranges::move(disk_warnings(voters), std::back_inserter(warnings));
   return warnings;
 }
 

@@ -4,7 +4,6 @@
 /// The warnings of `paxtor status`: one line each, which says what to do. Nothing here blocks.
 
 #include <cstddef>
-#include <cstdint>
 #include <map>
 #include <string>
 #include <vector>
@@ -13,9 +12,9 @@
 
 namespace paxtor::actors {
 
-/// About settings, silent voters, clocks and disks. `level` is the cluster's feature level.
+/// About settings, silent voters, clocks and disks.
 [[nodiscard]] std::vector<std::string> node_warnings(const member_list& nodes,
-                                                     const voter_set& voters, std::uint64_t level);
+                                                     const voter_set& voters);
 
 /// About singletons that do not run or are spread unevenly, the quota, and an overdue alarm.
 [[nodiscard]] std::vector<std::string> count_warnings(const cluster_counts& counts);

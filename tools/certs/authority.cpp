@@ -104,11 +104,9 @@ void add_hosts(certificate_profile& profile, const std::vector<std::string>& add
   }
 }
 
-/// `verbatim`: the cluster's name is not encoded, even if the URIs are malformed then.
-certificate_profile profile_for(const holder& wanted, const std::string& cluster, bool verbatim) {
+certificate_profile profile_for(const holder& wanted, const std::string& cluster) {
   const auto uri = [&](std::string_view scheme, const std::string& name) {
-    return verbatim ? std::string{scheme} + cluster + "/" + name
-                    : net::certificate_uri(scheme, cluster, name);
+    return net::certificate_uri(scheme, cluster, name);
   };
   certificate_profile profile{wanted.name, wanted.role};
   profile.uris.push_back(
@@ -288,14 +286,8 @@ void certificate_authority::issue(const std::vector<holder>& holders, std::chron
   check_valid();
   check_new(holders);
   const auto cluster = settings_.at("cluster").get<std::string>();
-  // An authority that Paxtor 0.2.0 has made keeps its form, which nodes of that release can read.
-  const bool verbatim = std::ranges::any_of(issued_, [&cluster](const auto& entry) {
-    return std::ranges::count(net::names_in(entry.second.front().get()),
-                              std::string{net::node_scheme} + cluster + "/*")
-           > 0;
-  });
   for (const auto& wanted : holders)
-    hand_out(profile_for(wanted, cluster, verbatim), make_key(), lifetime);
+    hand_out(profile_for(wanted, cluster), make_key(), lifetime);
 }
 
 void certificate_authority::renew(const std::vector<std::string>& names, const renewal& options) {

@@ -86,7 +86,7 @@ private:
     const auto received = now();
     const auto rows = registry::unwrap_rows(*news.page);
     if (!rows)
-      return on_old_leader();
+      throw failure{"the leader has sent a page of changes that cannot be read", exit_failure};
     check_cluster(news.cursor.cluster);
     if (news.page->reset && file_.cursor().cluster.valid())
       report("comparing all state with " + args_.file + "; its moments stay");
@@ -96,16 +96,6 @@ private:
       on_current(*rows, received);
     else
       on_behind(*news.page);
-  }
-
-  void on_old_leader() {
-    commit();
-    const std::string why = "the leader is older than 0.7.0, and cannot feed an archive: upgrade "
-                            "the voters";
-    if (args_.until_current)
-      throw failure{why, exit_failure};
-    report(why + "; this command keeps trying");
-    loop_.pause(std::chrono::seconds{1});
   }
 
   /// Else an empty new cluster would become the latest moment of a lost one.

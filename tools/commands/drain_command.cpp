@@ -228,7 +228,7 @@ std::string unhandled_messages(client& node, const std::string& drained, clock::
   const auto members = ask_cluster<member_list>(
     node, patience, [&](auto* self) { return node.api().members(self, {.deadline = patience}); });
   const auto types = types_of_last_build(members, drained);
-  if (counts.level < registry::extended_cells_level || types.empty())
+  if (types.empty())
     return {};
   const message_source source{node, patience};
   progress_reporter progress;

@@ -310,10 +310,6 @@ int run_lock(const lock_args& args, const command_line& line) {
   }
   child.spare(
     [api = node->api()] { return static_cast<pid_t>(api.status().guardian_pid.value_or(-1)); });
-  {
-    impatience quit{incoming};
-    args.job.check_level(*node);
-  }
   auto shared = std::make_shared<holding>();
   auto answer = shared->answer.get_future();
   lock_owner actor{*node, shared, wanted, options};

@@ -8,7 +8,6 @@
 #include <CLI/CLI.hpp>
 
 #include "actors/client/call.hpp"
-#include "libpaxtor/registry/level.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/owners.hpp"
 #include "tools/cli/query.hpp"
@@ -146,10 +145,6 @@ int run_state_repair(const repair_args& args, std::chrono::milliseconds patience
     return complain(line_not_run(filter.front(), error), status_not_run(error));
 
   state_source source{args.given, patience};
-  if (source.counts().level < registry::hold_level)
-    refuse_repair("a repair needs feature level 4: upgrade all voters, and run 'paxtor members "
-                  "raise-level'",
-                  exit_failure);
   state_holds holds{source.node(), patience};
   if (!args.dry_run)
     holds.take({hold_for(repairable(source.get(state_kind::singleton, name), name))}, not_repaired);

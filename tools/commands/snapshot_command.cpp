@@ -194,11 +194,10 @@ int run_snapshot_save(const snapshot_save_args& args, std::chrono::milliseconds 
       return complain(written.why, exit_unavailable);
   }
   progress.step("telling the cluster");
-  if (counts.level >= registry::backup_time_level)
-    if (const auto problem = report_backup(options, patience))
-      mention("the backup is complete, but the cluster was not told, so monitoring still shows "
-              "the age of the one before: "
-              + describe(problem));
+  if (const auto problem = report_backup(options, patience))
+    mention("the backup is complete, but the cluster was not told, so monitoring still shows "
+            "the age of the one before: "
+            + describe(problem));
   if (args.given.json)
     print_json(snapshot_json(args.file, file, counts));
   else

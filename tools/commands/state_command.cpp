@@ -671,8 +671,7 @@ Example:
     add_optional_word(*sub, "SIZE", args->size, "the new quota, such as 16GiB; at most 256GiB");
     add_query_flags(*sub, *args);
     sub->footer(
-      R"(Every voter keeps all state on its disk. Below feature level 2 it keeps it in
-memory, needs up to ten times the quota for that, and the quota is 1GiB at most.
+      R"(Every voter keeps all state on its disk.
 
 Example:
   paxtor state quota 16GiB)");

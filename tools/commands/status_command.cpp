@@ -1,5 +1,6 @@
 /// `paxtor status`: the cluster at a glance.
 
+#include <cstring>
 #include <iostream>
 #include <map>
 
@@ -20,10 +21,13 @@ namespace paxtor::tools {
 
 namespace {
 
-/// As "0.1.0 on c; 0.2.0 on a, b".
+/// As "0.9.0 on c; 0.10.0 on a, b".
 std::string show_versions(const std::map<std::string, std::string>& versions) {
   constexpr std::size_t most_named = 8;
-  std::map<std::string, std::vector<std::string>> nodes;
+  const auto is_earlier = [](const std::string& left, const std::string& right) {
+    return ::strverscmp(left.c_str(), right.c_str()) < 0;
+  };
+  std::map<std::string, std::vector<std::string>, decltype(is_earlier)> nodes;
   for (const auto& [node, version] : versions)
     nodes[version].push_back(node);
   std::vector<std::string> parts;
@@ -76,8 +80,7 @@ int run_status(const query_args& args, std::chrono::milliseconds patience) {
   if (!counts.rebalance.empty())
     row("rebalance", counts.rebalance);
   row("entries", std::to_string(counts.entries));
-  if (counts.level > 0)
-    row("state", show_state_usage(counts) + ", alarms: " + std::to_string(counts.alarms));
+  row("state", show_state_usage(counts) + ", alarms: " + std::to_string(counts.alarms));
   for (const auto& copy : report->catching_up)
     row("catch-up", copy);
   row("log", "at index " + std::to_string(counts.last_index) + ", epoch "

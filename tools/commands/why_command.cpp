@@ -249,7 +249,7 @@ int run_why(const why_args& args, std::chrono::milliseconds patience) {
     if (answer.singleton && answer.singleton->state == singleton_state::quarantined)
       senders = find_senders(*node, about.text(), patience);
   } catch (const failure&) {
-    // A reader may see no saved state, and a cluster below feature level 2 has no index.
+    // A reader may see no saved state.
     senders.is_complete = false;
   }
   const auto slow = find_slow(*node, answer, patience);

@@ -16,7 +16,6 @@
 
 #include "libpaxtor/base/cbor.hpp"
 #include "libpaxtor/base/json.hpp"
-#include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/registry/durable/cell.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/progress.hpp"
@@ -62,19 +61,6 @@ std::string job_options::problem() const {
     return "--once: the mark must be 1 to " + std::to_string(max_mark_bytes)
            + " bytes of UTF-8, such as today's date";
   return {};
-}
-
-void job_options::check_level(client& node) const {
-  if (!uses_state())
-    return;
-  // Without an answer, the cluster refuses the load of the state later.
-  const auto counts =
-    await<cluster_counts>(node.system(), std::chrono::seconds{2},
-                          [api = node.api()](auto* self) { return api.counts(self); });
-  if (counts && counts->level < registry::save{}.level())
-    throw failure{"the command was not run: "
-                    + registry::describe_low_level(registry::save{}.level(), counts->level),
-                  exit_failure};
 }
 
 std::string job_options::sample_variable() {

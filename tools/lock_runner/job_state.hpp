@@ -31,9 +31,6 @@ struct job_options {
   [[nodiscard]] bool uses_state() const { return mark || with_file; }
   /// What is wrong with the options, as one line; empty: nothing.
   [[nodiscard]] std::string problem() const;
-  /// THROWS: a `failure` if the cluster's feature level is too low for these options. Call it
-  /// before the wait for the lock, which may take hours.
-  void check_level(client& node) const;
   /// PAXTOR_STATE=..., as long as it will be when the command runs.
   [[nodiscard]] static std::string sample_variable();
 };

@@ -50,7 +50,7 @@ std::vector<listed_message> messages_in(const stored_state& state) {
       continue;
     listed_message listed{name, std::move(*message)};
     listed.error = listed.message.error;
-    // A host of 0.3.0, and any host below feature level 3, saves only this one error.
+    // A state that was saved below feature level 3 has only this one error.
     if (std::exchange(is_oldest, false) && listed.error.empty() && !state.stuck.empty()) {
       listed.error = join_text(registry::causes_in(state.stuck), "; also: ");
       listed.error_is_guessed = true;
@@ -254,13 +254,7 @@ caf::expected<std::size_t> message_source::send_order(const stored_state& sender
                          actors::message_order_atom::value, session::encode_order(order))
     .receive([&](actors::message_order_atom,
                  std::uint64_t count) { found = static_cast<std::size_t>(count); },
-             [&](const caf::error& error) {
-               found = error != caf::sec::unexpected_message
-                         ? error
-                         : make_error(errc::invalid,
-                                      "its host is older than Paxtor 0.4.0: upgrade that host, or "
-                                      "stop the singleton and drop with --force");
-             });
+             [&](const caf::error& error) { found = error; });
   return found;
 }
 

@@ -40,8 +40,8 @@ struct node_options {
   std::vector<std::string> labels{};
   /// The most singletons this node hosts. 0: no bound.
   std::uint64_t capacity = 0;
-  /// How long this node keeps what it owns when it is silent: 300 ms to 60 s. Below feature level 2
-  /// all nodes need the same. From level 2 on, the voters' `min_ttl` and `max_ttl` bound it.
+  /// How long this node keeps what it owns when it is silent: 300 ms to 60 s. The voters'
+  /// `min_ttl` and `max_ttl` bound it.
   std::chrono::milliseconds ttl{3000};
   /// How long `join` waits for the cluster before it gives up.
   std::chrono::milliseconds join_timeout{15000};
@@ -141,7 +141,7 @@ struct node_options {
   std::chrono::milliseconds slow_request{1000};
   /// For voters, and the same on all of them: when the hosts have been the same for this long, the
   /// leader moves singletons until each host has its share. It moves durable singletons, and plain
-  /// ones with `actor_type_options::rebalance`. Zero: off. Needs feature level 5.
+  /// ones with `actor_type_options::rebalance`. Zero: off.
   std::chrono::milliseconds rebalance_after{0};
   /// A node that stops keeps serving until /readyz has failed for this long, so that a load
   /// balancer can notice it. A drain runs meanwhile, and does not lose that time.

@@ -161,9 +161,9 @@ class Authority(Case):
         self.ok(f"certs authority --dir eu --cluster 'eu west' --voters {self.voters}")
         self.ok("certs check eu/a")
         self.assertEqual(names_of_new("x"), ["paxtor-client:eu%20west/x", "paxtor:eu%20west/*"])
-        # The authority of a cluster that may still have nodes of 0.2.0.
+        # An authority of 0.2.0 has issued malformed URIs. Its new certificates have none.
         write("eu/issued.pem", read(sign("old", "subjectAltName=URI:paxtor://eu west/*", by="eu/ca")))
-        self.assertEqual(names_of_new("y"), ["paxtor-client://eu west/y", "paxtor://eu west/*"])
+        self.assertEqual(names_of_new("y"), ["paxtor-client:eu%20west/y", "paxtor:eu%20west/*"])
 
     def test_no_key_is_overwritten(self) -> None:
         keys = {path: path.read_text() for path in Path("certs").rglob("*.key")}

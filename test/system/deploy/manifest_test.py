@@ -17,13 +17,6 @@ class ManifestTest(unittest.TestCase):
     def test_the_sample_leaves_its_size_to_an_autoscaler(self) -> None:
         self.assertNotIn("replicas", OBJECTS["Deployment", "tickets"]["spec"])
 
-    def test_a_voter_requests_the_memory_that_the_default_quota_needs_below_level_2(self) -> None:
-        page = (ROOT / "docs/operate/upgrade-notes.md").read_text()
-        self.assertIn("in memory, and needs up to ten times the quota", page)
-        quota = re.search(r"The quota stays as it was, (\d+) MiB by default", page)[1]
-        (container,) = VOTERS["template"]["spec"]["containers"]
-        self.assertGreaterEqual(int(container["resources"]["requests"]["memory"].removesuffix("Mi")), 10 * int(quota))
-
     def test_a_voter_requests_the_disk_that_the_default_quota_needs(self) -> None:
         self.assertIn("twice the quota in disk space", (ROOT / "docs/operate/saved-state.md").read_text())
         quota = re.search(r"(\d+) GiB \| `first_stored_quota`", (ROOT / "docs/reference/limits.md").read_text())[1]

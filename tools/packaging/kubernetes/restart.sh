@@ -64,7 +64,7 @@ for pod in $pods; do
   uid=$(get pod "$pod" -o 'jsonpath={.metadata.uid}')
   await "$pod cannot be evicted" evict "$pod"
   await "the new $pod is not ready" is_replaced "$pod" "$uid"
-  # Nodes before 0.9.0 find a voter only by its name, and so does a node that starts.
+  # A node that starts finds a voter only by its name.
   echo "Waiting $pause s for the name of $pod to resolve everywhere"
   sleep "$pause"
 done

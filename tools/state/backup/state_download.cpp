@@ -26,11 +26,6 @@ registry::backup_part fetch_backup_part(client& node, const registry::backup_cur
   auto part = await<registry::backup_part>(node.system(), patience + std::chrono::seconds{1}, send);
   if (part)
     return std::move(*part);
-  // An older leader answers with the counts. An older voter that relays may drop the cursor.
-  if (code_of(part.error()) == errc::invalid)
-    throw failure{"the voters run a version of paxtor without 'snapshot save': upgrade all "
-                  "voters first. Nothing was saved",
-                  exit_failure};
   throw failure{describe(part.error()) + ". Nothing was saved", status_of(part.error())};
 }
 

@@ -5,7 +5,6 @@
 #include <tuple>
 #include <vector>
 
-#include "libpaxtor/registry/level.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/state/backup/backup_file.hpp"
 #include "tools/state/backup/state_download.hpp"
@@ -30,9 +29,7 @@ void state_census::add_all(progress_reporter& progress) {
 }
 
 void state_census::check(progress_reporter& progress) {
-  // Below that level, all state is in memory.
-  if (before_.level < registry::stored_cells_level
-      || (states_ == before_.states && bytes_ == before_.state_bytes && newer_states_ == 0))
+  if (states_ == before_.states && bytes_ == before_.state_bytes && newer_states_ == 0)
     return;
   const auto finding = states_ == before_.states
                          ? "some states are out of date"

@@ -2,8 +2,7 @@
 
 /// \file
 /// The last line of an export has two digests of each state. The first tells an import whether the
-/// state was edited in the file, and the second whether it has changed in the cluster. They are in
-/// that line because 0.2.0 and 0.3.0 refuse an unknown field in the line of a state.
+/// state was edited in the file, and the second whether it has changed in the cluster.
 
 #include <cstddef>
 #include <cstdint>

@@ -14,7 +14,6 @@
 
 #include "actors/client/call.hpp"
 #include "libpaxtor/registry/durable/cell.hpp"
-#include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "libpaxtor/session/durable/feed_changes.hpp"
 #include "tools/cli/batch.hpp"
@@ -33,8 +32,6 @@ namespace {
 constexpr std::size_t states_per_batch = 256;
 constexpr std::size_t bytes_per_batch = std::size_t{1} << 20;
 
-/// Feature level 1 does not tell the size of a state before it is read.
-constexpr std::size_t unsized_reads_per_batch = 8;
 /// An import that creates more keys would push all else out of the history.
 constexpr std::uint64_t max_recorded_creations = 10'000;
 
@@ -119,14 +116,11 @@ void check_no_owners(client& node, state_spool& spool, bool restarts,
     which.after = page.next;
   }
   busy.throw_if_any("only the owner can change the state of",
-                    "add --restart for these singletons (below feature level 4, run paxtor "
-                    "singleton stop), or wait for these locks",
-                    exit_busy);
+                    "add --restart for these singletons, or wait for these locks", exit_busy);
 }
 
 void check_room(const cluster_counts& counts, const import_plan& plan) {
-  const auto total = static_cast<std::int64_t>(counts.state_bytes)
-                     + std::max(plan.growth, plan.growth - plan.late_growth);
+  const auto total = static_cast<std::int64_t>(counts.state_bytes) + plan.growth;
   if (plan.any_grows && total > static_cast<std::int64_t>(counts.state_quota))
     throw failure{"the import would bring the saved state to "
                     + show_size(static_cast<std::uint64_t>(total)) + ", but the quota is "
@@ -136,7 +130,7 @@ void check_room(const cluster_counts& counts, const import_plan& plan) {
 }
 
 /// The cluster's states of these keys. A key without one gets the version 0. An outline lacks the
-/// parts, and needs feature level 2.
+/// parts.
 std::vector<stored_state> read_batch(state_source& source, std::span<const spooled_state> batch,
                                      bool only_outlines) {
   const auto read = [&](caf::scoped_actor& self, const spooled_state& wanted) {
@@ -160,14 +154,13 @@ std::vector<stored_state> read_batch(state_source& source, std::span<const spool
 
 /// Calls `take` with each state, and the first page of the cluster's. It asks for the sizes first,
 /// so that a round trip brings many small states, or few large ones.
-void read_by_size(state_source& source, std::span<const spooled_state> batch, bool has_outlines,
+void read_by_size(state_source& source, std::span<const spooled_state> batch,
                   const std::function<void(const spooled_state&, const stored_state&)>& take) {
-  const auto outlines =
-    has_outlines ? read_batch(source, batch, true) : std::vector<stored_state>{};
+  const auto outlines = read_batch(source, batch, true);
   for (std::size_t first = 0, end = 0; first < batch.size(); first = end) {
     std::size_t bytes = 0;
     for (; end < batch.size() && bytes < bytes_per_batch; ++end)
-      bytes += has_outlines ? outlines[end].bytes : bytes_per_batch / unsized_reads_per_batch;
+      bytes += outlines[end].bytes;
     const auto group = batch.subspan(first, end - first);
     const auto found =
       bytes > 0 ? read_batch(source, group, false) : std::vector<stored_state>(group.size());
@@ -177,7 +170,7 @@ void read_by_size(state_source& source, std::span<const spooled_state> batch, bo
 }
 
 bool is_hidden_by_file(const stored_state& found, const std::string& file_id) {
-  return found.schema == registry::unfinished_import_schema && !file_id.empty()
+  return found.schema == registry::unfinished_import_schema
          && found.tag.find(file_id) != std::string::npos;
 }
 
@@ -198,12 +191,7 @@ void plan_one_save(import_plan& plan, state_spool& spool, const spooled_state& w
     static_cast<std::int64_t>(wanted.state.bytes) - static_cast<std::int64_t>(found.bytes);
   plan.growth += growth;
   plan.any_grows = plan.any_grows || growth > 0;
-  auto order = growth > 0 ? save_order::grows : save_order::shrinks;
-  if (plan.file_id.empty() && has_wake_time(wanted.state)) {
-    plan.late_growth += growth;
-    order = growth > 0 ? save_order::late_grows : save_order::late_shrinks;
-  }
-  spool.plan_save(wanted.id, found.version, order);
+  spool.plan_save(wanted.id, found.version, growth > 0 ? save_order::grows : save_order::shrinks);
 }
 
 void warn_of_rounding(change_preview& preview, const stored_state* before,
@@ -357,7 +345,7 @@ std::uint64_t save_planned(state_source& target, state_spool& spool, const impor
                            progress_reporter& progress) {
   const auto total = plan.created + plan.replaced;
   // A single state waits for no other.
-  const bool may_hide = !plan.file_id.empty() && total > 1;
+  const bool may_hide = total > 1;
   auto done = plan.hidden;
   auto hidden = plan.hidden;
   const auto save = [&](const std::vector<spooled_state>& batch) {
@@ -372,8 +360,7 @@ std::uint64_t save_planned(state_source& target, state_spool& spool, const impor
         steps.back().may_replace = std::bind_front(plan.may_replace, wanted.id);
       hidden += hides ? 1 : 0;
     }
-    if (plan.has_history)
-      record_import(target, batch, plan);
+    record_import(target, batch, plan);
     const auto versions = take_steps(target, steps, done);
     for (std::size_t i = 0; i < batch.size(); ++i)
       if (is_hidden_by_file(steps[i].state, plan.file_id))
@@ -430,17 +417,14 @@ import_plan plan_import(state_source& cluster_state, state_spool& spool,
                         change_preview& preview, progress_reporter& progress) {
   const auto counts = cluster_state.counts();
   import_plan plan;
-  plan.has_history = counts.level >= registry::message_orders_level;
   if (restarts && (choice == on_difference::overwrite || choice == on_difference::force))
     plan.may_replace = [&digests, choice](std::uint64_t number, const stored_state& found) {
       return found.schema != registry::unfinished_import_schema
              && (choice == on_difference::force || !digests.would_lose_change(number, found));
     };
-  if (counts.level >= registry::extended_cells_level) {
-    progress.step("looking for an unfinished import");
-    plan.file_id = digests.file_id();
-    plan.was_saved = counts.states > 0 && was_all_saved(cluster_state, spool, plan.file_id);
-  }
+  progress.step("looking for an unfinished import");
+  plan.file_id = digests.file_id();
+  plan.was_saved = counts.states > 0 && was_all_saved(cluster_state, spool, plan.file_id);
   message_ends ends{counts.states > 0 ? &cluster_state : nullptr, &spool,
                     choice == on_difference::skip};
   const auto show = [&](const stored_state* before, const spooled_state& wanted) {
@@ -491,9 +475,8 @@ import_plan plan_import(state_source& cluster_state, state_spool& spool,
   std::uint64_t done = 0;
   const auto compare = [&](const std::vector<spooled_state>& batch) {
     progress.step("comparing with the cluster", done, spool.size());
-    // In an empty cluster, the first batch is read all the same: that checks the feature level.
-    if (counts.states > 0 || done == 0)
-      read_by_size(cluster_state, batch, counts.level >= registry::extended_cells_level, add);
+    if (counts.states > 0)
+      read_by_size(cluster_state, batch, add);
     else
       for (const auto& wanted : batch)
         add(wanted, {});

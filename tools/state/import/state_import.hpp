@@ -7,7 +7,6 @@
 /// time is first saved *hidden*: with a schema that no host reads. The import *releases* these
 /// states when all are saved. The tag of a hidden state names its file, and that of the last one
 /// also says that all are saved. A second run then keeps what the released states have done.
-/// Feature level 1 cannot hide a state, so there the states with a wake time are saved last.
 
 #include <chrono>
 #include <cstdint>
@@ -33,17 +32,13 @@ struct import_plan {
   std::uint64_t skipped = 0;
   /// Of all saves together, in bytes of the quota.
   std::int64_t growth = 0;
-  /// Of the saves that are late, because they have a wake time and cannot be hidden.
-  std::int64_t late_growth = 0;
   bool any_grows = false;
-  /// Names this file in the tags of its hidden states. Empty: no state is hidden.
+  /// Names this file in the tags of its hidden states.
   std::string file_id;
   /// Those of `created` that an earlier run has saved hidden.
   std::uint64_t hidden = 0;
   /// An earlier run has saved all states, and has not released all.
   bool was_saved = false;
-  /// The feature level lets the keys' history record the import.
-  bool has_history = false;
   /// If set: whether the file's state with this number may replace one that has changed since the
   /// comparison. Senders erase answers in a receiver even while it is held (C19).
   std::function<bool(std::uint64_t number, const stored_state& in_cluster)> may_replace;

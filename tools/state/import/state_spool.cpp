@@ -135,8 +135,7 @@ bool state_spool::is_planned(state_kind kind, const std::string& key_text) {
 
 void state_spool::for_each_planned(const visitor& visit) {
   on_spool([&] {
-    for (const auto order : {save_order::shrinks, save_order::grows, save_order::late_shrinks,
-                             save_order::late_grows}) {
+    for (const auto order : {save_order::shrinks, save_order::grows}) {
       auto rows = db_.use("SELECT id, state, replaces FROM saves CROSS JOIN states USING(id)"
                           " WHERE save_order = ? ORDER BY saves.id");
       visit_spooled(rows.bind(static_cast<std::uint64_t>(order)), visit);

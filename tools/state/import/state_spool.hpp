@@ -26,7 +26,7 @@ struct spooled_state {
 };
 
 /// Planned saves are made in this order. A state that grows finds the room that the others leave.
-enum class save_order : std::uint8_t { shrinks, grows, late_shrinks, late_grows };
+enum class save_order : std::uint8_t { shrinks, grows };
 
 /// A temporary database. Beyond its cache it uses a file without a name, so a process that is
 /// killed leaves nothing behind. Every function throws a `failure` if the disk refuses.
