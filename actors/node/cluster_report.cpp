@@ -217,7 +217,6 @@ caf::expected<status_report> ask_status(caf::actor_system& sys, const cluster& a
     return members.error();
   report.cluster = cluster_name;
   report.asker = asker.status();
-  report.asker.legacy_json = nullptr; // It would wait for the voter's roles.
   report.voters = members->voters;
   const auto& voters = report.voters.voters;
   const auto leader = std::ranges::find_if(voters, &voter_status::leads);

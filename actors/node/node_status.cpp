@@ -51,9 +51,8 @@ node_status node::status() const {
     caf::scoped_actor self{*sys_, true};
     self->request(whom, status_timeout, own_status_atom::value)
       .receive(
-        [&](const node_status& own, const agent_counters& counters) {
+        [&](const node_status& own, const agent_counters&) {
           result = own;
-          result.agent_counters = json_text(counters);
           result.joined = true;
         },
         [](const caf::error&) {});

@@ -44,15 +44,13 @@ std::optional<whereabouts> find_running(client& node, const key& name,
   }
 }
 
-whereabouts locate(client& node, const key& name, std::string type,
+whereabouts locate(client& node, const key& name, const std::string& type,
                    std::chrono::milliseconds patience) {
   if (type.empty()) {
     if (auto running = find_running(node, name, patience))
       return *running;
-    // The default of release 19d7842.
-    type = "counter";
-    mention(name.text()
-            + " does not run, so --type counter is assumed; that is deprecated: give --type");
+    throw failure{printable(name.text()) + " does not run: to start it, give its type with --type",
+                  exit_failure};
   }
   return ask_cluster<whereabouts>(node, patience, [&](caf::event_based_actor* self) {
     return node.api().whereis(self, name, type, {}, {.provisional = true});
@@ -71,8 +69,8 @@ int run_whereis(const whereis_args& args, std::chrono::milliseconds patience) {
                 {"type", where.type},
                 {"token", where.token}});
   else
-    std::cout << printable(name.text()) << ", a " << printable(where.type) << ", lives on node "
-              << printable(where.node)
+    std::cout << printable(name.text()) << ", of type " << printable(where.type)
+              << ", lives on node " << printable(where.node)
               << (where.endpoint.empty() ? "" : " at " + printable(where.endpoint)) << ", token "
               << where.token << '\n';
   flush_output();
@@ -84,11 +82,11 @@ int run_whereis(const whereis_args& args, std::chrono::milliseconds patience) {
 void add_whereis_command(CLI::App& app, command_line& line) {
   const auto [sub, args] =
     add_query(app, line, "whereis",
-              "Show the host of a singleton, and start the singleton if needed", run_whereis);
+              "Show the host of a singleton; with --type, start it if needed", run_whereis);
   sub->add_option("NAME", args->name, typed_help)->required();
   sub
     ->add_option("--type", args->type,
-                 "the actor type, as your program registers it; not needed if NAME runs")
+                 "the actor type, as your program registers it: starts NAME if it does not run")
     ->type_name("TYPE");
   add_query_flags(*sub, *args);
   sub->footer(

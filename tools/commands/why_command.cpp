@@ -131,10 +131,10 @@ void print_singleton(const singleton_report& name) {
   std::cout << "As a singleton it is "
             << (paused ? "waiting for a restart" : to_string(name.state));
   if (name.session != 0)
-    std::cout << " on node " << printable(name.node) << ", a " << printable(name.type) << note
+    std::cout << " on node " << printable(name.node) << ", of type " << printable(name.type) << note
               << show_since(name.at) << ", token " << name.token << ".\n";
   else
-    std::cout << ", a " << printable(name.type) << note << ", and runs on no node.\n";
+    std::cout << ", of type " << printable(name.type) << note << ", and runs on no node.\n";
   if ((name.session == 0 || !paused) && !name.problem.empty())
     std::cout << "  Why: " << printable(name.problem) << ".\n";
   if (name.retry_in)
