@@ -155,7 +155,7 @@ constexpr option table[] = {
   {"voters", &o::voters, stay::command, "NAME=HOST:PORT,...", none,
    "the voters; a new cluster needs the same list on all nodes", voter_fault, 0, paxos::max_voters},
   {"alone", &o::alone, stay::node, "on|off", defaults{"off"},
-   "be a cluster of one, in place of --voters; without --data-dir, the log is in memory"},
+   "be a cluster of one, in place of --voters; a durable type needs --data-dir or --memory"},
   {"cluster", &o::cluster, stay::command, "NAME", defaults{"paxtor"},
    "the cluster's name, the same on all nodes", name_fault},
   {"name", &o::name, stay::command, "NAME", none,
@@ -218,7 +218,7 @@ constexpr option table[] = {
    defaults{.library = "15s", .node = "5min", .owner = "5s", .command = "5s"},
    "give up joining after this time", nullptr, 0, in_ms(std::chrono::hours{365 * 24})},
   {"data_dir", &o::data_dir, stay::node, "DIR", none,
-   "this node's data directory, where a voter stores its log; without it, the log is in memory"},
+   "this node's data directory, where a voter stores its log; a voter needs this or --memory"},
   {"memory", &o::memory, stay::node, "on|off", defaults{"off"},
    "for a voter without --data-dir: keep the log in memory, and lose it when the process exits"},
   {"first_start", &o::first_start, stay::node, "on|off", defaults{"off"},
@@ -241,8 +241,9 @@ constexpr option table[] = {
    "file of the authority's revocation lists, in PEM or DER"},
   {"tls_names", &o::tls_names, stay::command, "on|off", defaults{"on"},
    "require each node's name in its certificate: URI:paxtor://CLUSTER/NODE"},
-  {"require_operator", &o::require_operator, stay::node, "on|off", defaults{"off"},
-   "for all voters: drains, backups and other operators' calls need an operator's certificate"},
+  {"require_operator", &o::require_operator, stay::node, "on|off", defaults{"auto"},
+   "for all voters: drains, backups and other operators' calls need an operator's certificate; "
+   "on with TLS, unless you set it to off"},
   {"insecure", &o::insecure, stay::command, "on|off", defaults{"off"},
    "allow plain TCP beyond loopback"},
   // Others wait only for the end of a process that holds something.
@@ -278,9 +279,12 @@ static_assert(
   "each member of node_options but guardian_awaits has a row of the table");
 
 /// What each type of member wants, in the order of option::member.
-constexpr std::string_view wanted[] = {
-  "a string", R"(a list of strings, such as ["a=1", "b=2"] or "a=1,b=2")", "a non-negative number",
-  R"(a duration such as "500ms", "3s" or "2min")", "true or false (on or off)"};
+constexpr std::string_view wanted[] = {"a string",
+                                       R"(a list of strings, such as ["a=1", "b=2"] or "a=1,b=2")",
+                                       "a non-negative number",
+                                       R"(a duration such as "500ms", "3s" or "2min")",
+                                       "true or false (on or off)",
+                                       "true or false (on or off), or auto"};
 static_assert(std::size(wanted) == std::variant_size_v<option::member>);
 
 bool take(const json& value, std::string& to) {
@@ -326,6 +330,13 @@ bool take(const json& value, bool& to) {
     letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
   to = text == "true" || text == "on" || text == "yes" || text == "1";
   return to || text == "false" || text == "off" || text == "no" || text == "0";
+}
+
+bool take(const json& value, auto_switch& to) {
+  bool is_on = false;
+  const bool is_chosen = take(value, is_on);
+  to = is_chosen ? auto_switch{is_on} : auto_switch{};
+  return is_chosen || value == "auto";
 }
 
 /// Empty: there are none.
@@ -392,6 +403,10 @@ json shown(milliseconds time) {
   return duration_text(time);
 }
 
+json shown(auto_switch value) {
+  return value == auto_switch{} ? json("auto") : json(static_cast<bool>(value));
+}
+
 template <class T>
 json shown(const T& value) {
   return value;
@@ -418,7 +433,7 @@ std::string option::variable() const {
 }
 
 bool option::is_flag() const {
-  return std::holds_alternative<bool node_options::*>(where) && usual.library == "off";
+  return form == "on|off" && usual.library != "on";
 }
 
 bool option::is_path() const {

@@ -26,9 +26,10 @@ namespace paxtor::actors {
 enum class stay : std::uint8_t { node, owner, command };
 
 struct option {
-  using member = std::variant<std::string node_options::*, std::vector<std::string> node_options::*,
-                              std::uint64_t node_options::*,
-                              std::chrono::milliseconds node_options::*, bool node_options::*>;
+  using member =
+    std::variant<std::string node_options::*, std::vector<std::string> node_options::*,
+                 std::uint64_t node_options::*, std::chrono::milliseconds node_options::*,
+                 bool node_options::*, auto_switch node_options::*>;
 
   /// An option's defaults, as people type them. Empty: a text or a list that is empty.
   struct defaults {
@@ -61,7 +62,7 @@ struct option {
   /// "PAXTOR_JOIN_TIMEOUT": as in the environment.
   [[nodiscard]] std::string variable() const;
 
-  /// True for what is off unless its name is given, without a value.
+  /// True for a switch that its name turns on, without a value.
   [[nodiscard]] bool is_flag() const;
 
   /// True if the value names a file or a directory.

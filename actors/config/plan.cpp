@@ -58,7 +58,6 @@ caf::error expand_alone(plan& out) {
   // check_addresses explains an address that nobody can dial.
   const bool can_be_dialed = !net::is_unspecified(net::parse_endpoint(address)->host);
   options.voters = {options.name + "=" + (can_be_dialed ? address : any_port)};
-  options.memory = options.data_dir.empty();
   return {};
 }
 
@@ -194,8 +193,10 @@ caf::error check_credentials(plan& out) {
 
 caf::error check_rights(plan& out) {
   const auto& options = out.options;
-  out.leases.require_operator = options.require_operator && out.keeps_log();
-  if (out.leases.require_operator && (out.tls.empty() || !options.tls_names))
+  const bool knows_operators = !out.tls.empty() && options.tls_names;
+  out.leases.require_operator =
+    out.keeps_log() && options.require_operator.value_or(knows_operators);
+  if (out.leases.require_operator && !knows_operators)
     return wrong("paxtor.require-operator needs TLS with tls-names on, because a certificate says "
                  "who is an operator: 'paxtor certs' makes the files");
   return {};
@@ -266,6 +267,16 @@ caf::error check_owner(plan& out) {
                       + "': give each node its own directory, or start it as " + owner);
 }
 
+/// A cluster of one is checked by its node, which knows whether the program has a durable type.
+caf::error check_data_dir(plan& out) {
+  if (!out.lacks_data_dir() || out.options.alone)
+    return {};
+  return wrong("paxtor.data-dir is missing: node '" + out.options.name + "' is a "
+               + (out.is_voter ? "voter" : "standby")
+               + ", so give it a directory for the cluster's log. For a test, set paxtor.memory "
+                 "instead: a restart can then lose all locks, entries and saved state");
+}
+
 std::string default_name() {
   char host[256] = {};
   if (::gethostname(host, sizeof(host) - 1) != 0 || host[0] == '\0')
@@ -280,13 +291,6 @@ std::optional<net::endpoint> plan::reached_at() const {
     return advertise;
   const auto own = std::ranges::find(voters, options.name, &voter::name);
   return own != voters.end() && own->address.port != 0 ? std::optional{own->address} : std::nullopt;
-}
-
-std::string data_dir_warning(const std::string& node) {
-  return "node '" + node
-         + "' has no data directory and keeps the cluster's log in memory: all locks and entries "
-           "are lost if a majority of the voters restart at once. Set --data-dir "
-           "(paxtor.data-dir), or accept the risk with --memory (paxtor.memory)";
 }
 
 net::tls_needs tls_needs_of(const node_options& options, bool keeps_log, bool listed) {
@@ -355,7 +359,7 @@ caf::expected<plan> make_plan(const node_options& options) {
   }
   constexpr step steps[] = {check_each,      expand_alone,   check_voters, check_standby,
                             check_addresses, check_times,    check_tls,    check_guardian,
-                            check_owner,     check_founding, check_rights};
+                            check_owner,     check_founding, check_rights, check_data_dir};
   for (auto check : steps)
     if (auto problem = check(result))
       return problem;
@@ -376,9 +380,6 @@ caf::expected<plan> make_plan(const node_options& options) {
     result.labels.emplace(registry::version_label, PAXTOR_VERSION);
   if (result.leases.require_operator && result.labels.size() < registry::max_labels)
     result.labels.emplace(require_operator_label, "yes");
-  // The label only feeds warnings, so it gives way to the user's own.
-  if (result.lacks_data_dir() && result.labels.size() < registry::max_labels)
-    result.labels.emplace(data_dir_label, "missing");
   return result;
 }
 

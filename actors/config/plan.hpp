@@ -65,7 +65,7 @@ struct plan {
   std::shared_ptr<const simulated_process> simulated;
 
   [[nodiscard]] bool keeps_log() const { return is_voter || is_standby; }
-  /// The node keeps the log in memory although `memory` is not set.
+  /// The node keeps the log in memory although `memory` is not set. Only one that is `alone` may.
   [[nodiscard]] bool lacks_data_dir() const {
     return keeps_log() && options.data_dir.empty() && !options.memory;
   }
@@ -73,12 +73,6 @@ struct plan {
   /// voters.
   [[nodiscard]] std::optional<net::endpoint> reached_at() const;
 };
-
-/// A node that `lacks_data_dir()` has this label, so that every node can warn about it.
-inline constexpr const char* data_dir_label = "paxtor.data-dir";
-
-/// The text of that warning.
-[[nodiscard]] std::string data_dir_warning(const std::string& node);
 
 /// A voter or standby with `require_operator` has this label, so that `paxtor status` can warn
 /// about those without.

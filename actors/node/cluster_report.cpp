@@ -153,8 +153,7 @@ std::vector<std::string> ask_hold_warnings(caf::scoped_actor& self, const cluste
                                            const report_options& options) {
   const auto name = term::parse(counts.waiting_key);
   lock_report found;
-  if (!name
-      || receive_into(found, asker.why(self, name->to_json(), {.deadline = options.patience}))
+  if (!name || receive_into(found, asker.why(self, name->to_json(), {.deadline = options.patience}))
       || !found.singleton || found.singleton->problem != registry::held_problem)
     return {};
   return {"singleton " + shortened(found.key) + ": " + found.singleton->problem};
@@ -169,8 +168,8 @@ std::vector<std::string> ask_refusal_warnings(caf::scoped_actor& self, const clu
     std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now()) - shown_for;
   const key refusals = nlohmann::json::parse(record_order::refusals_key);
   key_history found;
-  if (receive_into(
-        found, asker.history(self, refusals, {.since = since, .deadline = options.patience})))
+  if (receive_into(found,
+                   asker.history(self, refusals, {.since = since, .deadline = options.patience})))
     return {};
   std::erase_if(found.orders, [](const event& order) {
     return !order.detail.starts_with(record_order::report_prefix);

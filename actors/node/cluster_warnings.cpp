@@ -6,22 +6,13 @@
 #include <utility>
 
 #include "actors/common/report_text.hpp"
-#include "actors/config/plan.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/registry/cells/stuck_text.hpp"
+#include "libpaxtor/session/wire/lease_options.hpp"
 
 namespace paxtor::actors {
 
 namespace {
-
-/// One line for each node whose settings put the cluster at risk.
-std::vector<std::string> data_dir_warnings(const member_list& list) {
-  std::vector<std::string> result;
-  for (const auto& member : list.members)
-    if (member.open && member.labels.contains(data_dir_label))
-      result.push_back(data_dir_warning(member.node));
-  return result;
-}
 
 /// One line for each of the first few nodes whose time of day is far from the leader's.
 std::vector<std::string> clock_warnings(const member_list& list) {
@@ -126,7 +117,7 @@ std::vector<std::string> restart_warnings(const cluster_counts& counts, const me
 }
 
 std::vector<std::string> node_warnings(const member_list& nodes, const voter_set& voters) {
-  auto warnings = data_dir_warnings(nodes);
+  std::vector<std::string> warnings;
   for (const auto& voter : voters.voters)
     if (!voter.alive)
       warnings.push_back("voter " + voter.node + " does not answer: see paxtor members");

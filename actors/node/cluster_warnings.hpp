@@ -12,7 +12,7 @@
 
 namespace paxtor::actors {
 
-/// About settings, silent voters, clocks and disks.
+/// About silent voters, clocks and disks.
 [[nodiscard]] std::vector<std::string> node_warnings(const member_list& nodes,
                                                      const voter_set& voters);
 

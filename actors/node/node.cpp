@@ -280,8 +280,9 @@ caf::error node::start_voter(const std::string& seal, bool may_set_aside) {
   } else {
     setup.store = std::make_unique<storage::memory_store>(fresh);
   }
-  if (plan_.lacks_data_dir())
-    log_.warn("the log is not durable", {{"why", data_dir_warning(plan_.options.name)}});
+  if (!plan_.tls.empty() && plan_.options.tls_names && !plan_.leases.require_operator)
+    log_.warn("require-operator is off: while this node leads, any client can make operators' "
+              "calls, such as erasing saved state");
   log_.info("opened the voter's store", {{"store", setup.store->describe()}});
   if (const auto why = setup.store->warning(); !why.empty())
     log_.warn("the store has dropped its last commit", {{"why", why}});
@@ -376,11 +377,12 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
     log_.warn("other nodes may refuse this node's certificate", {{"why", plan_.tls_warning}});
   if (auto problem = check_durable_types(*sys_))
     return problem;
-  for (const auto& [type, settings] : durable_types(*sys_))
-    if (settings.schema > 1 && !settings.has_upgrade)
-      log_.warn("a durable type has a raised schema but no upgrade function, so it reads older "
-                "state unconverted: give it one, which may do nothing",
-                {{"type", type}});
+  if (const auto types = durable_types(*sys_); plan_.lacks_data_dir() && !types.empty())
+    return make_error(errc::invalid,
+                      "paxtor.data-dir is missing: this cluster of one has the durable type '"
+                        + types.begin()->first
+                        + "', so give it a directory for the saved state. For a test, set "
+                          "paxtor.memory instead: the state is then lost when the process exits");
   if (const auto warning = loopback_warning(plan_); !warning.empty())
     log_.warn(warning);
   if (plan_.listen)

@@ -59,8 +59,6 @@ node_status node::status() const {
   }
   result.node = plan_.options.name;
   result.http = plan_.options.http;
-  if (plan_.lacks_data_dir())
-    result.warnings.push_back(data_dir_warning(plan_.options.name));
   if (const auto why = why_io_stalled(); !why.empty())
     result.warnings.push_back(why);
   if (const auto why = peers_->refused_renewal(); !why.empty())

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "actors/config/plan.hpp"
+#include "test/actors/authority.hpp"
 #include "test/actors/folder.hpp"
 #include "test/actors/nodes.hpp"
 
@@ -169,6 +170,16 @@ TEST_CASE("every option that cannot work is refused, with what to do") {
     o.listen.clear();
     has(refusal(o, errc::invalid), "paxtor.listen");
   }
+  SUBCASE("a voter or standby without a directory") {
+    o.memory = false;
+    has(refusal(o, errc::invalid), "paxtor.data-dir is missing: node 'a' is a voter");
+    o.name = "d";
+    o.standby = true;
+    has(refusal(o, errc::invalid), "node 'd' is a standby");
+    has(refusal(o, errc::invalid), "set paxtor.memory instead");
+    o.standby = false;
+    CHECK(paxtor::actors::make_plan(o));
+  }
   SUBCASE("an address that is none") {
     o.listen = "here";
     has(refusal(o, errc::invalid), "paxtor.listen");
@@ -224,6 +235,34 @@ TEST_CASE("every option that cannot work is refused, with what to do") {
     nodes other{1};
     o.listen = "127.0.0.1:" + std::to_string(other[0].api.port());
     has(refusal(o, errc::cannot_open), o.listen);
+  }
+}
+
+TEST_CASE("voters require operators wherever certificates can name them, unless told not to") {
+  auto options = alone();
+  const auto is_required = [&options] {
+    const auto plan = paxtor::actors::make_plan(options);
+    REQUIRE(plan);
+    CHECK(plan->labels.contains(paxtor::actors::require_operator_label)
+          == plan->leases.require_operator);
+    return plan->leases.require_operator;
+  };
+  CHECK_FALSE(is_required());
+  const paxtor::test::authority authority;
+  const auto files = authority.files();
+  options.tls_certificate = files.certificate;
+  options.tls_key = files.key;
+  options.tls_ca = files.ca;
+  CHECK(is_required());
+  SUBCASE("turned off") {
+    options.require_operator = false;
+    CHECK_FALSE(is_required());
+  }
+  SUBCASE("names are not checked") {
+    options.tls_names = false;
+    CHECK_FALSE(is_required());
+    options.require_operator = true;
+    has(refusal(options, errc::invalid), "needs TLS with tls-names on");
   }
 }
 

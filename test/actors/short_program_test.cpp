@@ -64,8 +64,9 @@ void send_and_end(node& sender, const char* type = "slow-notebook") {
 }
 
 void join_alone(node& single, const std::string& data_dir = {}) {
-  const auto joined =
-    paxtor::join(*single.sys, {.data_dir = data_dir, .guardian = false, .alone = true});
+  const auto joined = paxtor::join(
+    *single.sys,
+    {.data_dir = data_dir, .memory = data_dir.empty(), .guardian = false, .alone = true});
   INFO((joined ? std::string{} : paxtor::describe(joined.error())));
   REQUIRE(joined);
   single.api = *joined;
@@ -139,6 +140,25 @@ TEST_CASE("alone: a cluster of one keeps its data in a data directory") {
     join_alone(single, data.path);
     const caf::scoped_actor self{*single.sys};
     CHECK(wait<paxtor::document>(single.api.put(self, "b", "first", value)).value.value == 1);
+  }
+}
+
+TEST_CASE("alone: only a durable type needs a data directory or memory") {
+  const paxtor::node_options options{.guardian = false, .log_level = "error", .alone = true};
+  config cfg{false};
+  SUBCASE("a plain type") {
+    paxtor::add_actor_type(cfg, "plain", [](caf::event_based_actor*) { return caf::behavior{}; });
+    caf::actor_system sys{cfg};
+    CHECK(paxtor::join(sys, options));
+  }
+  SUBCASE("a durable type") {
+    paxtor::add_durable_type(cfg, "bell", [](paxtor::durable<>*) { return caf::behavior{}; });
+    caf::actor_system sys{cfg};
+    check_refused(sys, options,
+                  "data-dir is missing: this cluster of one has the durable type 'bell'");
+    auto in_memory = options;
+    in_memory.memory = true;
+    CHECK(paxtor::join(sys, in_memory));
   }
 }
 

@@ -49,7 +49,7 @@ setup setup_of(const storm_options& options, const test::authority* tls) {
   result.adopts = options.planted != plant::linked;
   result.ttl = std::to_string(options.ttl.count()) + "ms";
   if (tls != nullptr) {
-    const auto files = tls->files();
+    const auto files = tls->operator_files();
     result.links = {"--tls-certificate", files.certificate, "--tls-key",
                     files.key,           "--tls-ca",        files.ca};
   }

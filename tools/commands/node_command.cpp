@@ -220,10 +220,9 @@ void add_node_command(CLI::App& app, command_line& line, type_adder add_types) {
   sub->add_flag("--exit-with-parent", *tied, "exit by SIGKILL when the parent process exits");
   sub->footer(R"(A node whose name is in --voters is a voter. Any other node is a client, or
 with --standby a future voter ('paxtor members add'). A voter listens at its address in --voters
-unless --listen is given, and stores the cluster's log in its own --data-dir. Without one it
-keeps the log in memory, and warns unless --memory is given. Use that only for experiments: the
-cluster is lost when a majority of such voters restarts at once. Singletons run in your own
-programs, which join as client nodes.
+unless --listen is given, and stores the cluster's log in its own --data-dir. With --memory it
+needs no directory. Use that only for experiments: the cluster is lost when a majority of such
+voters restarts at once. Singletons run in your own programs, which join as client nodes.
 
 Each flag has an environment variable (--join-timeout: PAXTOR_JOIN_TIMEOUT) and a key in the
 --config file ("join_timeout"). Flags override variables, and variables override the file.

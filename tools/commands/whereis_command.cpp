@@ -81,8 +81,8 @@ int run_whereis(const whereis_args& args, std::chrono::milliseconds patience) {
 
 void add_whereis_command(CLI::App& app, command_line& line) {
   const auto [sub, args] =
-    add_query(app, line, "whereis",
-              "Show the host of a singleton; with --type, start it if needed", run_whereis);
+    add_query(app, line, "whereis", "Show the host of a singleton; with --type, start it if needed",
+              run_whereis);
   sub->add_option("NAME", args->name, typed_help)->required();
   sub
     ->add_option("--type", args->type,

@@ -5,10 +5,31 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
 namespace paxtor {
+
+/// A switch that depends on other options until you set it to true or false.
+class auto_switch {
+public:
+  constexpr auto_switch() = default;
+  constexpr auto_switch(bool is_on) : chosen_(is_on) {}
+
+  /// True only if it was set to true.
+  constexpr operator bool() const { return value_or(false); }
+  /// The value that was set, or else `automatic`.
+  [[nodiscard]] constexpr bool value_or(bool automatic) const {
+    return chosen_.value_or(automatic);
+  }
+
+  constexpr bool operator==(const auto_switch&) const = default;
+  constexpr bool operator==(bool is_on) const { return value_or(false) == is_on; }
+
+private:
+  std::optional<bool> chosen_;
+};
 
 /// Everything a node is told. `load` makes each field an option paxtor.FIELD (with - for _).
 struct node_options {
@@ -48,7 +69,7 @@ struct node_options {
   /// A directory of this node's own, made if needed: one process at a time can have it, on a local
   /// disk. A voter keeps its log there, and comes back after a crash as the voter that it was; and
   /// a node that is started again frees at once what its process before held. A voter or standby
-  /// with neither this nor `memory` keeps its log in memory, and warns about it.
+  /// needs this or `memory`.
   std::string data_dir{};
   /// A voter or standby without `data_dir` keeps its log in memory, and loses it when it ends: a
   /// cluster of such voters is lost when more than half of them are started again at once.
@@ -111,8 +132,9 @@ struct node_options {
   std::string tls_crl{};
   /// For voters, and the same on all of them: drains, changes of the voters, forced releases,
   /// backups and the other calls of `admin` need an operator's certificate, and the history records
-  /// them. Others get errc::forbidden. Needs TLS and `tls_names`.
-  bool require_operator = false;
+  /// them. Others get errc::forbidden. It needs TLS and `tls_names`, and is on with these unless
+  /// you set it to false.
+  auto_switch require_operator{};
   /// host:port of a second HTTP server that answers only /livez and /readyz. It uses no TLS and may
   /// listen on any address, so probes need no certificate. Empty: none.
   std::string health{};
@@ -134,7 +156,8 @@ struct node_options {
   /// Lets the dashboard and the HTTP API show the values of saved state.
   bool http_values = false;
   /// This node is a cluster of one, in place of `voters`. Without `listen` it picks a port on
-  /// loopback and grants at once. Without `data_dir` it keeps its log in memory.
+  /// loopback and grants at once. Without `data_dir` it keeps its log in memory, which a program
+  /// with a durable type must accept with `memory`.
   bool alone = false;
   /// A request that takes this long on this host is logged, and shown by `paxtor top`, `paxtor why`
   /// and the dashboard. Zero: none is.

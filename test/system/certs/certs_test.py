@@ -557,6 +557,30 @@ class Rights(Case):
                          + [("operator_call_refused", "a", "drain node b")]
                          + [("operator_call", "alice", text) for text in done])
 
+    def test_a_voter_with_its_own_authority_requires_operators_unless_it_opts_out(self) -> None:
+        make_root("root")
+        voter = f"a=127.0.0.1:{free_port(self.cleanup)}"
+
+        def files(name: str, uris: str) -> str:
+            sign(name, f"subjectAltName={uris}", by="root")
+            return f"--voters {voter} --tls-certificate {name}.pem --tls-key {name}.key --tls-ca root.pem"
+
+        node = f"node --name a --memory --first-start --guardian off {files('a', 'URI:paxtor://paxtor/a')}"
+        client = files("client", "URI:paxtor://paxtor/*")
+        operator = files("operator", "URI:paxtor://paxtor/*,URI:paxtor-operator://paxtor/bob")
+        guarded = self.background("a", node)
+        self.assertIn("ready:", guarded.stdout.readline(), read("a.log"))
+        for advice in ("URI:paxtor-operator://CLUSTER/NAME", "--require-operator=off"):
+            self.fails(f"state quota 1GiB {client}", 1, advice)
+        self.ok(f"state quota 1GiB {operator}")
+        guarded.terminate()
+        self.assertEqual(guarded.wait(PATIENCE), 0)
+        self.assertNotIn("require-operator", read("a.log"))
+
+        self.assertIn("ready:", self.background("a", f"{node} --require-operator=off").stdout.readline(), read("a.log"))
+        self.ok(f"state quota 1GiB {client}")
+        self.await_log("a", "require-operator is off")
+
     def test_status_names_voters_whose_lists_differ(self) -> None:
         def warnings() -> str:
             return "".join(json.loads(self.ok("status --json --config certs/alice/paxtor.json"))["warnings"])

@@ -250,6 +250,15 @@ TEST_CASE("mistakes: an address in use") {
   }
 }
 
+TEST_CASE("mistakes: a voter with neither --data-dir nor --memory") {
+  const marked mark;
+  const auto result = mark.run({"node", "--name", "a", "--voters", "a=127.0.0.1:0"});
+  CHECK(result.status == 64);
+  CHECK(contains(result.err, "--data-dir is missing"));
+  CHECK(contains(result.err, "set --memory instead"));
+  check_last_line(result);
+}
+
 TEST_CASE("mistakes: a certificate file that is missing") {
   const marked mark;
   const auto port = std::to_string(paxtor::tools::free_ports(1).front());

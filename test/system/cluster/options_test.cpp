@@ -324,6 +324,22 @@ TEST_CASE("options: what is wrong is refused at every door, with the same words"
   }
 }
 
+TEST_CASE("options: require_operator can be turned off, which differs from leaving it out") {
+  const auto& one = *actors::find_option("require_operator");
+  for (const auto& [name, door] : doors) {
+    // CAF's flags take no value.
+    if (name == "CAF's command line")
+      continue;
+    CHECK_MESSAGE(!door.set(one, false).options.require_operator.value_or(true), name);
+    CHECK_MESSAGE(door.set(one, "auto").options == given(), name);
+  }
+  node_options options{.require_operator = true};
+  const bool is_on = options.require_operator;
+  CHECK((is_on && options.require_operator == true));
+  options.require_operator = false;
+  CHECK((!options.require_operator && options.require_operator != true));
+}
+
 TEST_CASE("options: lists take the separators that people use, and values a line end") {
   struct sample {
     const char* name;

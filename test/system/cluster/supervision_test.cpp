@@ -69,6 +69,9 @@ TEST_CASE("supervision: a crashing singleton costs two hosts, and its neighbours
   CHECK(cluster.singletons_by_node().size() == 2);
   for (int i = 0; i < 6; ++i)
     CHECK(cluster.run("whereis", {"n" + std::to_string(i)}).status == 0);
+  const auto untyped = cluster.run("whereis", {"absent"});
+  CHECK(untyped.status == 1);
+  CHECK(contains(untyped.err, "does not run: to start it, give its type with --type"));
 
   const auto refused = cluster.run("whereis", {"bomb", "--type", "poison"});
   CHECK(refused.status == 1);
