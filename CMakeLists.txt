@@ -90,8 +90,6 @@ add_library(paxtor_api INTERFACE)
 add_library(paxtor::paxtor ALIAS paxtor_api)
 set_target_properties(paxtor_api PROPERTIES EXPORT_NAME paxtor)
 target_link_libraries(paxtor_api INTERFACE paxtor_testing paxtor_actors)
-set(paxtor_legacy_scope GLOBAL)
-include(PaxtorLegacyTargets)
 include(PaxtorC)
 include(PaxtorInstall)
 

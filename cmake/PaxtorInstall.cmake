@@ -45,10 +45,10 @@ if(CAF_DIR AND NOT VCPKG_TOOLCHAIN)
 endif()
 configure_package_config_file(cmake/paxtor-config.cmake.in "${PROJECT_BINARY_DIR}/paxtor-config.cmake"
                               INSTALL_DESTINATION "${paxtor_package_dir}" PATH_VARS CMAKE_INSTALL_LIBDIR)
-# A program that was written for one release works with every later one.
+# The version in find_package is the oldest that a project accepts.
 write_basic_package_version_file("${PROJECT_BINARY_DIR}/paxtor-config-version.cmake"
                                  COMPATIBILITY AnyNewerVersion)
 install(FILES "${PROJECT_BINARY_DIR}/paxtor-config.cmake" "${PROJECT_BINARY_DIR}/paxtor-config-version.cmake"
-              cmake/FindCAF.cmake cmake/Findlibuv.cmake examples/Findhttplib.cmake cmake/Findprometheus-cpp.cmake
-              cmake/PaxtorCafCheck.cmake cmake/PaxtorLegacyTargets.cmake cmake/PaxtorSQLite.cmake
+              cmake/FindCAF.cmake cmake/Findlibuv.cmake cmake/Findprometheus-cpp.cmake
+              cmake/PaxtorCafCheck.cmake cmake/PaxtorSQLite.cmake
         DESTINATION "${paxtor_package_dir}" COMPONENT library)

@@ -8,7 +8,6 @@
 #include <caf/scoped_actor.hpp>
 #include <nlohmann/json.hpp>
 
-#include "actors/api/legacy.hpp"
 #include "actors/api/module.hpp"
 #include "actors/client/call.hpp"
 #include "actors/common/limits.hpp"
@@ -134,9 +133,7 @@ std::uint16_t cluster::port() const {
 }
 
 node_status cluster::status() const {
-  auto result = impl_ ? impl_->status() : node_status{};
-  actors::attach_legacy_json(result, impl_);
-  return result;
+  return impl_ ? impl_->status() : node_status{};
 }
 
 nlohmann::json cluster::counters() const {

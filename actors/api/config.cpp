@@ -10,7 +10,6 @@
 #include <paxtor/error.hpp>
 #include <paxtor/once.hpp>
 
-#include "actors/api/legacy.hpp"
 #include "actors/api/module.hpp"
 #include "actors/config/option_table.hpp"
 #include "actors/config/typed_input.hpp"
@@ -47,9 +46,7 @@ constexpr char from_code_group[] = "paxtor-from-code";
 void add_options(caf::actor_system_config& cfg) {
   std::vector<std::string> names;
   for (const auto& one : actors::all_options()) {
-    const bool is_flag =
-      one.is_flag() && !(one.name == "standby" && actors::standby_is_given_a_value());
-    net::add_option(cfg, "paxtor", one.dashed(), one.explain(one.usual.library), is_flag);
+    net::add_option(cfg, "paxtor", one.dashed(), one.explain(one.usual.library), one.is_flag());
     names.push_back(one.dashed());
   }
   // CAF's --help shows the global options alone. This one is only there to be shown.

@@ -427,7 +427,6 @@ void to_json(json& out, const save_report& report) {
 }
 
 void to_json(json& out, const cluster_counts& what) {
-  const auto epoch = std::to_string(what.round) + "." + std::to_string(what.leader);
   out = {{"sessions", what.sessions},
          {"expired_with_strict_locks", what.expired_with_strict_locks},
          {"locks", what.locks},
@@ -450,8 +449,7 @@ void to_json(json& out, const cluster_counts& what) {
          {"last_index", what.last_index},
          {"level", what.level},
          {"granting", what.granting},
-         {"epoch", epoch},
-         {"reign", epoch}}; // deprecated: the name of "epoch" in release 19d7842
+         {"epoch", std::to_string(what.round) + "." + std::to_string(what.leader)}};
   for (const auto& [field, text] : {std::pair{"next_alarm_key", &what.next_alarm_key},
                                     {"quarantined_key", &what.quarantined_key},
                                     {"waiting_key", &what.waiting_key}})
@@ -494,10 +492,6 @@ void to_json(json& out, const node_status& what) {
   for (const auto& name : what.slow_starts)
     slow.push_back(json::parse(name, nullptr, false));
   out["warnings"] = what.warnings;
-  // Adds the fields of release 19d7842, and replaces none.
-  if (what.legacy_json)
-    for (const auto& field : what.legacy_json().items())
-      out.emplace(field.key(), field.value());
 }
 
 void to_json(json& out, const voter_set& what) {

@@ -83,7 +83,9 @@ auto scale_run::look(pid_t whose) -> picture {
     result.voter_peak_bytes =
       std::max(result.voter_peak_bytes, static_cast<double>(peak_resident_bytes(pid)));
   }
-  result.add(here_->api().status());
+  json own = here_->api().status();
+  own.update(here_->api().counters());
+  result.add(own);
   result.process_bytes = static_cast<double>(resident_bytes(whose));
   return result;
 }

@@ -57,10 +57,10 @@ def declarations(code: str) -> Iterator[tuple[str, str]]:
             head += char
 
 def public_api(code: str, scope: str = "") -> Iterator[tuple[str, str, bool]]:
-    """Yields (class or "", name, whether it is a function) for all that is public and not deprecated."""
+    """Yields (class or "", name, whether it is a function) for all that is public."""
     for declaration, body in declarations(re.split("private:|protected:", code)[0] if scope else code):
         head = re.sub(r"template <.*?> |\[\[nodiscard\]\] |public: |(?<=std::function)<.*>", "", declaration)
-        if re.search(r"\[\[deprecated|\boperator\b|= delete$|^(friend|using|concept|enum|static_assert)\b", head):
+        if re.search(r"\boperator\b|= delete$|^(friend|using|concept|enum|static_assert)\b", head):
             continue
         if head.startswith("namespace"):
             if head == "namespace paxtor":

@@ -23,7 +23,6 @@
 #include <nlohmann/json_fwd.hpp>
 
 #include <paxtor/config.hpp>
-#include <paxtor/detail/legacy.hpp>
 #include <paxtor/detail/request_checks.hpp>
 #include <paxtor/detail/request_timeout.hpp>
 #include <paxtor/detail/requests.hpp>
@@ -49,10 +48,8 @@ class admin;
 /// scoped_actor. `self` is the actor that asks: it becomes the owner of locks and owned entries.
 /// Answers are the structs of <paxtor/reports.hpp>; the value of an entry is a `document`. What
 /// operators call is in <paxtor/admin.hpp>.
-class cluster : public legacy::cluster_calls<cluster> {
+class cluster {
 public:
-  using cluster_calls::voters;
-
   cluster() = default;
   explicit cluster(std::shared_ptr<actors::node> impl) : impl_(std::move(impl)) {}
 
@@ -270,7 +267,7 @@ public:
   /// singleton of that name. Answers a `lock_report`.
   template <class Self>
   auto why(Self&& self, const key& k, const ask_options& options = {}) const {
-    return legacy::or_document<lock_report>(submit(self, detail::why_call(k, options)));
+    return submit(self, detail::why_call(k, options));
   }
 
   /// What has happened: locks granted and freed, singletons, nodes, leaders, voters. Answers an
@@ -323,7 +320,7 @@ public:
   /// The nodes in the cluster. Answers a `member_list`.
   template <class Self>
   auto members(Self&& self, const ask_options& options = {}) const {
-    return legacy::or_document<member_list>(submit(self, detail::members_call(options)));
+    return submit(self, detail::members_call(options));
   }
 
   /// How many nodes, locks, singletons and entries there are. Answers `cluster_counts`.
@@ -335,7 +332,7 @@ public:
   /// Who votes, and which standbys there are. Answers a `voter_set`.
   template <class Self>
   auto voters(Self&& self, const ask_options& options = {}) const {
-    return legacy::or_document<voter_set>(submit(self, detail::voters_call({}, options)));
+    return submit(self, detail::voters_call({}, options));
   }
 
   /// This node's name, and the port it listens on (0: none).
@@ -373,7 +370,6 @@ public:
 private:
   friend class admin;
   friend struct detail::call_sender;
-  friend cluster_calls;
 
   template <class Self>
   auto submit(Self&& self, detail::call what) const {

@@ -22,24 +22,6 @@
 
 namespace paxtor {
 
-class key;
-
-namespace legacy {
-
-template <class T>
-inline constexpr bool has_key_constructor =
-  std::disjunction_v<std::is_same<T, key>, std::is_same<T, nlohmann::json>, std::is_arithmetic<T>,
-                     std::is_convertible<const T&, std::string>,
-                     std::is_convertible<const T&, std::string_view>>;
-
-/// Any other type that converts to JSON.
-template <class T>
-concept json_like = !has_key_constructor<T> && requires(const T& value) {
-  nlohmann::json(value);
-};
-
-} // namespace legacy
-
 /// A JSON value in canonical form: `"apple"`, `42`, `{"invoice", 7}` as nlohmann::json. Made from
 /// strings (which become JSON strings), numbers, or any nlohmann::json. Numbers that are equal are
 /// one key: `key{1.0}` is `key{1}`. A key that is out of bounds is not ok(); using it fails with
@@ -56,9 +38,6 @@ public:
   /// That type alone, and nothing that converts to it: a container of texts is no key, but `keys`.
   template <std::same_as<nlohmann::json> T = nlohmann::json>
   key(const T& value) : key(of(value)) {}
-  template <legacy::json_like T>
-  [[deprecated("convert it first: key{nlohmann::json(value)}")]] explicit key(const T& value)
-      : key(of(nlohmann::json(value))) {}
 
   /// What people type: JSON if it begins with `{`, `[` or `"`, is a plain decimal (`42`, `-7`,
   /// `1.50`) or `true`, `false`, `null`; else `text` as a JSON string: `12e4` and `007` are text.

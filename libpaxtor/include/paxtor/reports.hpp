@@ -27,7 +27,6 @@
 #include <nlohmann/json_fwd.hpp>
 
 #include <paxtor/detail/json_abi.hpp>
-#include <paxtor/detail/legacy_status.hpp>
 #include <paxtor/errc.hpp>
 #include <paxtor/options.hpp>
 
@@ -570,7 +569,7 @@ struct lease_status {
 };
 
 /// Answer of cluster::status: what a node knows of itself.
-struct node_status : legacy::status_access {
+struct node_status {
   std::string node;
   std::uint64_t node_id = 0;
   node_role role = node_role::client;

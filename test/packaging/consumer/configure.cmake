@@ -38,6 +38,10 @@ set(fetch "add_subdirectory(\"${paxtor}\" paxtor)\n")
 file(WRITE "${WORK}/twice/part/CMakeLists.txt" "${find}")
 configure_project(twice "" "${find}${find}add_subdirectory(part)")
 
+# The version only says what is old enough.
+configure_project(versions "" "find_package(paxtor 0.9 REQUIRED)\nfind_package(paxtor 0.1 REQUIRED)")
+configure_project(versions "compatible with requested version .99." "find_package(paxtor 99 REQUIRED)")
+
 set(other_version 1.1.0)
 if(CAF_VERSION VERSION_GREATER_EQUAL 1)
   set(other_version 0.17.6)

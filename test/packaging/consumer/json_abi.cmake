@@ -27,7 +27,6 @@ file(WRITE "${folder}/user.cpp" [=[
     (void)cluster.save(self, "key", 1);
     (void)paxtor::key{7}.as<int>();
     (void)cluster.counters();
-    (void)cluster.status().as_json();
     (void)paxtor::key{nlohmann::json(cluster.status())};
   }
 ]=])
@@ -43,7 +42,7 @@ string(REGEX MATCHALL "undefined (reference to .|symbol: )[a-z_:]+(<tag>)?" miss
 list(TRANSFORM missing REPLACE ".*:" "")
 list(REMOVE_DUPLICATES missing)
 list(SORT missing)
-set(wanted checked_json counters get_call load_call of parse_into put_call register_durable_type save_call to_json)
+set(wanted counters get_call load_call of parse_into put_call register_durable_type save_call to_json)
 list(TRANSFORM wanted APPEND "<tag>")
 if(NOT missing STREQUAL wanted)
   message(FATAL_ERROR "json_abi: the linker should miss ${wanted}, but misses ${missing}:\n${output}")

@@ -39,7 +39,7 @@ step("install" "${CMAKE_COMMAND}" --install "${BUILD}" ${prefix} --component lib
 
 # The public API and nothing behind it.
 file(GLOB_RECURSE headers RELATIVE "${WORK}/prefix/include" "${WORK}/prefix/include/*")
-set(details "factories|[a-z_]*field[a-z_]*|json_abi|request(s|_checks|_timeout)|legacy(_status)?")
+set(details "factories|[a-z_]*field[a-z_]*|json_abi|request(s|_checks|_timeout)")
 list(FILTER headers EXCLUDE REGEX "^paxtor/((detail/(${details})|[a-z_]+)\\.hpp|paxtor\\.h)$")
 if(headers)
   message(FATAL_ERROR "installed, but not public: ${headers}")
@@ -60,9 +60,10 @@ set(target --target example-quickstart)
 set(project "${WORK}/prefix/share/doc/paxtor/examples")
 use("${project}" "${WORK}/build" "-DCMAKE_PREFIX_PATH=${WORK}/prefix")
 step("look for the guardian's folder" grep -qF "${WORK}/prefix/bin" "${WORK}/build/quickstart")
-
-step("configure a project of an earlier release" "${CMAKE_COMMAND}" -S "${SOURCE}/../../compat/project"
-     -B "${WORK}/earlier" -G Ninja "-DCMAKE_CXX_COMPILER=${COMPILER}" "-DCMAKE_PREFIX_PATH=${WORK}/prefix")
+if(NOT SHARED)
+  # The tests need cpp-httplib, so it is there. The examples must find it without the package's help.
+  step("look for the example that serves HTTP" grep -q example-http_counter "${WORK}/build/build.ninja")
+endif()
 
 if(EXISTS "${BUILD}/tools/paxtor")
   step("install the program" "${CMAKE_COMMAND}" --install "${BUILD}" ${prefix} --component program)

@@ -160,9 +160,7 @@ private:
     } else if (op == "why") {
       sys.spawn(asker, node_.api(), order);
     } else if (op == "status") {
-      auto own = node_.api().status();
-      own.legacy_json = nullptr; // It would read the counters a second time.
-      json status = own;
+      json status = node_.api().status();
       status.update(node_.api().counters());
       say({{"id", order["id"]}, {"status", status}});
     } else if (!other_orders_ || !other_orders_(order)) {
