@@ -13,7 +13,7 @@
 namespace paxtor::actors {
 
 /// Begins the `message` of a job's record. Its wait for a thread counts as `mailbox_ms`, and its
-/// run as `handler_ms`, so nodes of earlier releases show it too.
+/// run as `handler_ms`.
 inline constexpr const char* slow_job_prefix = "the job ";
 
 /// It has no content of a message, so everybody who may see keys may see it.
@@ -29,7 +29,7 @@ struct slow_request {
   std::uint64_t at_ms = 0;
   /// The slow requests of this key in the same period that it stands for, itself included.
   std::uint64_t count = 1;
-  /// Its traceparent. Empty: it has none, or its host runs 0.8.0.
+  /// Its traceparent. Empty: it has none.
   std::string trace{};
 
   [[nodiscard]] std::uint64_t total_ms() const {

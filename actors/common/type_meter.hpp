@@ -69,7 +69,7 @@ struct type_counts {
 struct stalled_key {
   std::string key; ///< canonical
   std::uint64_t seconds = 0;
-  /// A handler is known to run, and so to keep a thread from others. A host of 0.6.0 sets neither.
+  /// A handler is known to run, and so to keep a thread from others.
   bool in_handler = false;
   /// The actor without progress is one that the instance has adopted.
   bool in_child = false;

@@ -216,7 +216,7 @@ registry::certify_end simulated_node::end(ending how) {
   registry::certify_end proof;
   proof.node = last.joined->id();
   proof.secret = last.settings.simulated->secret;
-  // R9 reads the signal at level 1: a test that ends node after node causes no quarantine.
+  // R9 reads the signal: a test that ends node after node causes no quarantine.
   proof.detail =
     how == ending::crash ? "crashed by the test (SIGKILL)" : "stopped by the test (SIGTERM)";
   return proof;

@@ -22,7 +22,7 @@ function reason(status, body) {
     if (typeof told.error === 'string') return told.error;
     if (typeof told.error?.message === 'string') return told.error.message;
   } catch {
-    // Not JSON: a proxy between, or an old version.
+    // Not JSON: a proxy between has answered.
   }
   return body.length > 0 && body.length < 300 && !body.includes('<')
     ? body.trim()

@@ -88,8 +88,7 @@ async function open(view, show, what) {
 
 function route(event) {
   const [, place = '', rest = ''] = /^#\/([a-z]*)\/?([^]*)$/.exec(location.hash) ?? [];
-  // Earlier releases linked to #/lock/KEY.
-  const key = ['key', 'lock'].includes(place) && rest ? rest : null;
+  const key = place === 'key' && rest ? rest : null;
   const type = place === 'type' && rest ? rest : null;
   open('why', 'showWhy', key);
   open('type', 'showType', type);

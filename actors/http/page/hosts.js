@@ -7,7 +7,7 @@ import {byteSize, count, measure, plural, visible} from './words.js';
 const mostShown = 16;
 
 /// From the answer of /api/v1/types, by name: [{node, running, requests, memory}]. A host without
-/// singletons is among them. `memory` is null for a host before 0.8.0.
+/// singletons is among them. `memory` is null if the host has not told it.
 export function hostLoads({hosts, types, memory}) {
   const loads = new Map(hosts.map(node => [node, {node, running: 0, requests: 0, memory: null}]));
   for (const share of types.flatMap(type => type.hosts)) {

@@ -1,7 +1,6 @@
 // When to read a shown value again. The feed of changes tells of a save at once. Where the feed is
 // not used, the key's sheet tells of it, with the version that it asks for every few seconds.
 
-import {lastCounts} from './nodes.js';
 import {follow} from './stream.js';
 import {parseJson} from './words.js';
 
@@ -9,7 +8,7 @@ const leastRest = 500; // ms after a read
 const restPerReadTime = 10;
 
 /// The feed has only singletons, and begins with a copy, which is too much for a large state.
-const usesFeed = (kind, state) => kind === 'singleton' && !state.partial && lastCounts()?.level >= 3;
+const usesFeed = (kind, state) => kind === 'singleton' && !state.partial;
 
 /// Calls `read` now, and again after changes, until `stop`. `read` gives what /api/v1/state has
 /// answered, or null after an error. `path`: the key, percent-encoded.

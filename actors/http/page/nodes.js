@@ -43,18 +43,6 @@ export const keepersOfLog = () => (latest ? [...latest.voters, ...latest.standby
 export const singletonsOn = (member, running) =>
   member?.open ? (running?.get(member.node) ?? member.singletons) : 0;
 
-/// The warning about nodes that keep the log in memory without --memory; null if there are none.
-export function dataDirWarning(members) {
-  const names = members
-    .filter(member => member.open && member.labels['paxtor.data-dir'] === 'missing')
-    .map(member => visible(member.node));
-  if (names.length === 0) return null;
-  return (
-    `No data directory on ${names.sort().join(', ')}: the log is in memory, so all locks and entries are lost ` +
-    'if a majority of the voters restart at once. Set --data-dir, or accept the risk with --memory.'
-  );
-}
-
 const farClock = 5000; // ms, as in `paxtor status`
 
 /// The warning about nodes whose time of day is far from the leader's; null if there are none.
@@ -143,7 +131,6 @@ export function showCluster(told, members) {
   for (const listener of countListeners) listener();
   const warnings = [
     members.needs_token_floor_above && floorWarning,
-    dataDirWarning(members.members),
     clockWarning(members.members),
   ];
   fill(find('#warnings'), warnings.filter(Boolean).join(' ') || null);

@@ -138,7 +138,7 @@ export async function refreshStates() {
     const next = newScan();
     while (counts.states > 0 && !next.done && next.read < readUnasked) await next.step();
     // These have an index, so they are found among any number of keys.
-    if (!next.done && counts.states_near_limit > 0 && counts.level >= 2)
+    if (!next.done && counts.states_near_limit > 0)
       next.add((await get('states', {warnings: true})).states);
     if (!full) scan = next;
     scannedIndex = counts.last_index;

@@ -41,7 +41,7 @@ export function keyWarnings({counts, states, largest}, time) {
   const keysOf = test => states.filter(test).map(state => state.key);
   const about = (text, all, keys, what = 'key') =>
     all > 0 && [`${text}: `, ...named(keys, all, what), '.'];
-  // An older leader does not name these keys.
+  // The leader does not always know such a key.
   const given = key => ((key ?? null) === null ? [] : [key]);
   const overdue = isOverdue(counts.next_alarm, time) && duration(time - new Date(counts.next_alarm));
   const isUnreadable = state => state.problem?.startsWith('no host reads');
@@ -70,12 +70,11 @@ export function keyWarnings({counts, states, largest}, time) {
 async function statesWithWarnings(counts) {
   const list = async options => (await get('states', options)).states;
   const states = [];
-  if (counts.stuck_outboxes + counts.states_near_limit > 0 && counts.level >= 2) {
+  if (counts.stuck_outboxes + counts.states_near_limit > 0) {
     for (const kind of ['singleton', 'lock']) states.push(...(await list({kind, warnings: true, limit: 1000})));
   }
   if (counts.unreadable_states > 0) {
-    const type = counts.level >= 2 && counts.unreadable_type;
-    const first = await list({type, limit: 200});
+    const first = await list({type: counts.unreadable_type, limit: 200});
     states.push(...first.filter(state => !state.stuck && !state.near_limit));
   }
   return states;

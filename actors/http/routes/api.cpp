@@ -341,17 +341,13 @@ reply api::search(const std::string&, const request& what) {
         return reply{};
       });
   };
-  cluster_counts counts;
   lock_list found_locks;
   name_list found_names;
   std::vector<state_list> saved;
-  fetch(counts, [&](auto& self) { return door_.counts(self, {.deadline = question_patience}); });
   fetch(found_locks, [&](auto& self) { return door_.list_locks(self, page); });
   fetch(found_names, [&](auto& self) { return door_.list_names(self, page); });
-  // A cluster at feature level 0 has no saved state, and refuses to list it.
-  if (counts.states > 0)
-    for (const auto kind : {state_kind::singleton, state_kind::lock})
-      fetch(saved.emplace_back(), [&](auto& self) { return door_.list_states(self, kind, page); });
+  for (const auto kind : {state_kind::singleton, state_kind::lock})
+    fetch(saved.emplace_back(), [&](auto& self) { return door_.list_states(self, kind, page); });
   if (failure.status != 200)
     return failure;
   const auto merged = merge_key_pages(found_locks, found_names, saved, page.limit);
@@ -412,7 +408,7 @@ reply api::events(const std::string&, const request& what) {
   event_options from;
   from.prefix = parameter(what, "prefix");
   if (!what.last_event_id.empty() && !read_event_id(what.last_event_id, from))
-    return refusal(400, "Last-Event-ID must be an event id such as 1042.0, not '"
+    return refusal(400, "Last-Event-ID must be an event id such as 1042.0.7, not '"
                           + what.last_event_id + "'");
   std::uint64_t latest = 0;
   if (const auto fault = read_number(what, "latest", latest); !fault.empty())

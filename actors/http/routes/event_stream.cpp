@@ -35,14 +35,12 @@ void append_event(std::string& out, const std::string& kind, const nlohmann::jso
 bool read_event_id(std::string_view text, event_options& out) {
   const auto* from = text.data();
   const auto* const end = from + text.size();
-  std::size_t fields = 0;
   for (auto* to : {&out.after_index, &out.after_part, &out.after_number}) {
     const auto read = std::from_chars(from, end, *to);
     if (read.ec != std::errc{})
       return false;
-    ++fields;
     if (read.ptr == end)
-      return fields >= 2; // An older one had no number.
+      return to == &out.after_number;
     if (*read.ptr != '.')
       return false;
     from = read.ptr + 1;

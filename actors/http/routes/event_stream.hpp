@@ -22,7 +22,7 @@ namespace paxtor::http {
 /// When nothing happens: so each side hears that the other has gone.
 inline constexpr std::chrono::seconds heartbeat_every{15};
 
-/// "INDEX.PART", as the `id` of an event. False: it is none.
+/// "INDEX.PART.NUMBER", as the `id` of an event. False: it is none.
 [[nodiscard]] bool read_event_id(std::string_view text, event_options& out);
 
 /// One client's stream, on the server's loop. It asks for more only when the client has

@@ -73,9 +73,6 @@ json_result result_of_call_reply(std::uint32_t kind, std::uint32_t number,
     case json_reply_kind::value:
       return {200, call_outcome::done, text};
     case json_reply_kind::error:
-      // A host of 0.3.0 says so of a reply that it has lost. That is no refusal by the handler.
-      if (number != app_error_number && net::is_lost_reply_text(text))
-        return {500, call_outcome::done, text};
       return {422, call_outcome::done, text,
               number == app_error_number ? text.substr(0, text.find(':'))
                                          : name_of_call_error(code)};
@@ -303,10 +300,7 @@ void json_caller::on_states(const std::string& type, const caf::expected<state_l
   const auto error = page ? make_error(errc::no_host, "no host of the type '" + type
                                                         + "' runs now: try again, or start one")
                           : page.error();
-  // The cluster refuses the list below feature level 2, and to a node without the right.
-  const bool is_unknown = page
-                            ? page->states.empty()
-                            : code_of(error) == errc::invalid || code_of(error) == errc::forbidden;
+  const bool is_unknown = page && page->states.empty();
   const auto search = searches_.extract(type);
   for (const auto id : search.mapped()) {
     const auto* const open = find(id);

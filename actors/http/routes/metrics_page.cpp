@@ -363,11 +363,12 @@ void add_stored_data(page& to, const net::metrics& from) {
   to.show("paxtor_cluster_alarm_overdue_seconds",
           "Time since the oldest unhandled alarm was due; 0 if none is due",
           due.count() == 0 ? 0 : std::max(late.count(), 0.0));
-  if (static_cast<std::uint64_t>(learner.level.value()) < registry::backup_time_level)
+  // A voter that still loads the log would report that there is no backup, and set off the alert.
+  if (static_cast<std::uint64_t>(learner.level.value()) < registry::oldest_served_level)
     return;
   const auto backup_ms = static_cast<double>(learner.last_backup.value());
   to.show("paxtor_cluster_backup_age_seconds",
-          "Time since the last 'paxtor snapshot save'; +Inf without one; absent below level 2",
+          "Time since the last 'paxtor snapshot save'; +Inf without one",
           backup_ms == 0
             ? HUGE_VAL
             : std::max(static_cast<double>(actors::unix_ms()) - backup_ms, 0.0) / 1000);

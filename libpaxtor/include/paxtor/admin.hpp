@@ -35,7 +35,6 @@ public:
 
   /// Ends a singleton as a drain would, and forgets it, even if it is always on. The next message
   /// to it starts it again. Answers a `control_report` at once, before the instance has ended.
-  /// This and the next five calls need feature level 1.
   /// ERRORS: outcome_unknown.
   template <class Self>
   auto stop_singleton(Self&& self, const key& name, const ask_options& options = {}) const {
@@ -51,7 +50,7 @@ public:
 
   /// Gives a singleton these arguments and options, also for its alarms. An instance that has
   /// others is replaced while its callers wait. One that does not run is not started, and
-  /// `always_on` stays as it is. As stop_singleton, but it needs feature level 4.
+  /// `always_on` stays as it is. As stop_singleton.
   /// ERRORS: no_host: no node has the type and the labels; type_mismatch.
   template <class Self>
   auto redefine_singleton(Self&& self, const key& name, const std::string& type,
@@ -86,7 +85,7 @@ public:
   }
 
   /// Reads a saved state with its parts, and starts no singleton. Answers a
-  /// `std::optional<stored_state>`. This and the next seven calls need feature level 1.
+  /// `std::optional<stored_state>`.
   template <class Self>
   auto get_state(Self&& self, state_kind kind, const key& k,
                  const ask_options& options = {}) const {
@@ -124,9 +123,9 @@ public:
     return of_.submit(self, detail::erase_state_call(kind, k, options));
   }
 
-  /// As stop_singleton, and erases the singleton's state when its instance has ended. From feature
-  /// level 2 on, an always-on singleton then starts again. The answer waits up to 2 s for that end.
-  /// After that, the log warns that a durable message may run again.
+  /// As stop_singleton, and erases the singleton's state when its instance has ended. An always-on
+  /// singleton then starts again. The answer waits up to 2 s for that end. After that, the log
+  /// warns that a durable message may run again.
   template <class Self>
   auto erase_singleton(Self&& self, const key& name, const ask_options& options = {}) const {
     return of_.submit(self, detail::erase_singleton_call(name, options));
@@ -204,8 +203,7 @@ public:
   }
 
   /// Makes the voter `node` the leader. Locks and singletons stay where they are, and requests wait
-  /// for a few round trips. It is refused if `node` is down, lags behind or runs Paxtor 0.1.0. As
-  /// change_voters.
+  /// for a few round trips. It is refused if `node` is down or lags behind. As change_voters.
   template <class Self>
   auto move_leader(Self&& self, std::string node, const ask_options& options = {}) const {
     return change_voters(self, {voter_change::move_leader, std::move(node), {}, {}}, options);

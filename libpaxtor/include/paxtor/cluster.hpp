@@ -99,7 +99,7 @@ public:
 
   /// Replaces the saved state of the lock `k`, which `self` must hold. Null erases it. Answers a
   /// `save_report` when a majority has it on disk; wait for that before the holder ends. A holder
-  /// that has lost the lock can never write, even if it was frozen. Needs feature level 1.
+  /// that has lost the lock can never write, even if it was frozen.
   /// ERRORS: ownership_lost: `self` does not hold the lock; invalid: the value is over 1 MiB as
   /// CBOR, or deeper than 100 levels; full; timed_out; outcome_unknown.
   template <class Self>
@@ -109,7 +109,7 @@ public:
   }
 
   /// Reads the saved state of the lock `k`. Anybody may, and the read is linearizable. Answers a
-  /// `document`, whose `found` is false if there is none. Needs feature level 1.
+  /// `document`, whose `found` is false if there is none.
   template <class Self>
   auto load(Self&& self, const key& k, const ask_options& options = {}) const {
     return submit(self, detail::load_call(nullptr, k, options));
@@ -250,14 +250,14 @@ public:
     return submit(self, detail::list_entries_call(bucket, which));
   }
 
-  /// The buckets whose name begins with the prefix. Answers a `bucket_list`. Needs feature level 1.
+  /// The buckets whose name begins with the prefix. Answers a `bucket_list`.
   template <class Self>
   auto list_buckets(Self&& self, const list_options& page = {}) const {
     return submit(self, detail::list_buckets_call(page));
   }
 
   /// The saved states of singletons or of locks, without their parts, but with their values if
-  /// `page.values` is set. Answers a `state_list`. Needs feature level 1.
+  /// `page.values` is set. Answers a `state_list`.
   template <class Self>
   auto list_states(Self&& self, state_kind kind, const list_options& page = {}) const {
     return submit(self, detail::list_states_call(kind, false, page));
@@ -298,7 +298,7 @@ public:
   /// Sends `self` a `holder_report` with the holders of the lock `k`: now, after each change, and
   /// when this node loses or regains the cluster. Reports never go back. The next one comes when
   /// `self` has handled the one before, so it may skip a holder. This ends with `self`, or with a
-  /// report that is not `current` if the key is invalid or this node leaves. Needs feature level 2.
+  /// report that is not `current` if the key is invalid or this node leaves.
   template <class Self>
   void observe(Self&& self, const key& k) const {
     auto* asker = detail::self_pointer(self);
@@ -310,7 +310,7 @@ public:
   /// gets has the cluster's state whenever a list is `current`. The next list comes when `self` has
   /// handled the one before, so it may skip a state that a later one has replaced. While nothing
   /// changes, an empty list comes every few seconds. This ends with `self`, or with a list that
-  /// has `ended`. Needs feature level 3.
+  /// has `ended`.
   template <class Self>
   void follow(Self&& self, const follow_options& which = {}) const {
     auto* asker = detail::self_pointer(self);

@@ -34,10 +34,10 @@ struct lock_options {
   /// What the owner says of itself, at most 256 bytes: `why`, lists and history show it.
   std::string note{};
   /// How many owners may hold each key at once, this one included: 1 for an exclusive lock, N for a
-  /// semaphore, `shared` for a reader. Above 1, it needs feature level 2.
+  /// semaphore, `shared` for a reader.
   std::uint32_t holders = 1;
   /// If the owner's process dies or loses the cluster, nobody takes its place for this long, so
-  /// that its calls to other services can end. At most 10 minutes. Needs feature level 2.
+  /// that its calls to other services can end. At most 10 minutes.
   std::chrono::milliseconds lock_delay{0};
 };
 
@@ -96,10 +96,10 @@ struct list_options {
   std::string after{};       ///< `next` of the page before
   std::uint64_t limit = 100; ///< at most 1000
   std::optional<std::chrono::milliseconds> deadline{};
-  /// Saved states: only those of this singleton type, and with this tag. They need feature level 2.
+  /// Saved states: only those of this singleton type, and with this tag.
   std::string type{};
   std::string tag{};
-  /// Saved states: only those that are `near_limit` or `stuck`. It needs feature level 2.
+  /// Saved states: only those that are `near_limit` or `stuck`.
   bool warnings = false;
   /// Saved states: with their `value`. It needs the right to read values, and a page may have fewer
   /// states than `limit`.
@@ -119,7 +119,7 @@ struct event_options {
   std::uint64_t after_number = 0;
   std::optional<std::chrono::milliseconds> deadline{};
   /// Lists the latest `limit` operators' calls instead, however old. It ignores `prefix` and the
-  /// place. A leader of version 0.1.0 ignores this field.
+  /// place.
   bool operators = false;
 };
 

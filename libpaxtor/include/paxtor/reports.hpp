@@ -81,7 +81,7 @@ struct lock_holder : owner_info {
   /// The node whose end made this grant. None: the owner before ended by itself, there was none, or
   /// it is too long ago.
   std::optional<node_end> taken_from{};
-  /// When it got the lock. None: a voter of an older version led then.
+  /// When it got the lock. None: the log has no time for that.
   std::optional<wall_time> at{};
   std::uint32_t slot = 0;        ///< as grant::slot
   std::uint32_t max_holders = 1; ///< its lock_options::holders
@@ -176,7 +176,6 @@ struct singleton_report {
   std::string unreachable;
   std::string note;              ///< name_options::note
   std::optional<wall_time> at{}; ///< when it was placed on this node
-  /// None: the leader is of version 0.1.0.
   std::optional<singleton_settings> settings{};
   /// Why it is backing off, waiting or quarantined, for people. `why` also tells here that an
   /// instance makes no progress, which locks it waits for, and what its hand-over waits for.
@@ -215,7 +214,7 @@ struct stored_state {
   std::string spec{};
   /// Why no node can run this singleton, if the cluster knows that. Not set together with `parts`.
   std::string problem{};
-  /// It has maps, named alarms, messages, a tag, or more than 1 MiB. Its host needs Paxtor 0.3.0.
+  /// It has maps, named alarms, messages, a tag, or more than 1 MiB.
   bool extended = false;
   /// See durable_actor::set_tag.
   std::string tag{};
@@ -293,7 +292,7 @@ struct change_list {
   std::string problem{};
   bool ended = false;
   /// The log entries that the reader has not passed yet. If it keeps growing, the reader is slower
-  /// than the writes. It is 0 for a current page, and with a leader of 0.4.0.
+  /// than the writes. It is 0 for a current page.
   std::uint64_t behind = 0;
 
   bool operator==(const change_list&) const = default;
@@ -399,10 +398,10 @@ struct node_report {
   bool drained = false; ///< it gets no new singletons
   std::optional<std::chrono::milliseconds> silent{};
   std::optional<std::chrono::milliseconds> release_due_in{};
-  /// The ttl of its session. None: it has ended, or the leader is older than 0.3.0.
+  /// The ttl of its session. None: it has ended.
   std::optional<std::chrono::milliseconds> ttl{};
   /// How far its time of day is ahead of the leader's; negative: behind. The delay of a renewal
-  /// counts as behind. None: the node or the leader is older than 0.3.0, or the leader is new.
+  /// counts as behind. None: the leader is new.
   std::optional<std::chrono::milliseconds> clock_offset{};
   bool operator==(const node_report&) const = default;
   void fields(auto& archive) {
@@ -494,7 +493,7 @@ struct cluster_counts {
   /// Keys with `stored_state::near_limit`, and with `stored_state::stuck`.
   std::uint64_t states_near_limit = 0;
   std::uint64_t stuck_outboxes = 0;
-  /// When `paxtor snapshot save` last succeeded, by the leader's clock. Known from level 2 on.
+  /// When `paxtor snapshot save` last succeeded, by the leader's clock.
   std::optional<wall_time> last_backup{};
   /// One key for each of `next_alarm`, `quarantined` and `waiting_for_host`, and one type of the
   /// `unreadable_states`. Empty: there is none, or the leader does not know one.
@@ -615,8 +614,7 @@ struct voter_set {
   std::uint64_t since = 0;        ///< the log slot that made these the voters
   std::uint64_t stored_by = 0;    ///< voters whose snapshot covers that slot
   std::string changing_to;        ///< the voters that are being decided, as "a, b, c"
-  /// The ttls that the leader lets a node choose from. None: all nodes must have the same ttl,
-  /// because the feature level is below 2.
+  /// The ttls that the leader lets a node choose from.
   std::optional<std::chrono::milliseconds> min_ttl{};
   std::optional<std::chrono::milliseconds> max_ttl{};
   /// Set while a restored cluster grants nothing because it cannot tell how high the old cluster's

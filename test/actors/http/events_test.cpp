@@ -156,7 +156,8 @@ TEST_CASE("http, events: streams are bounded, and a place is free when its clien
   CHECK(refused.body.starts_with("retry: 2000\n\nevent: unavailable\ndata: {\"error\":"));
   CHECK(refused.body.ends_with("}\n\n"));
   CHECK(get(a.port, "/readyz").status == 200);
-  CHECK(get(a.port, "/api/v1/events", "Last-Event-ID: x\r\n").status == 400);
+  for (const std::string id : {"x", "7.1", "7.1.2.3"})
+    CHECK(get(a.port, "/api/v1/events", "Last-Event-ID: " + id + "\r\n").status == 400);
   all.clear();
   CHECK(eventually([&] { return stream{a.port}.head.starts_with("HTTP/1.1 200"); }));
 }

@@ -106,9 +106,7 @@ SPY = """
   window.fetch = async (path, options) => {
     if (path.includes('/changes')) streams.push(options.signal);
     if (path.includes('/why') && window.withoutSheet) throw new Error('held back');
-    const answer = await original(path, options);
-    if (!path.endsWith('/cluster') || !window.level) return answer;
-    return new Response((await answer.text()).replace(/"level": *\\d+/, `"level":${level}`));
+    return original(path, options);
   };
 """
 
@@ -187,11 +185,6 @@ class ValueTest(Live):
         self.save("first", kind="lock")
         self.show("first")
         self.assert_live_without_feed(kind="lock")
-
-    def test_a_value_is_live_without_the_feed_below_level_3(self):
-        self.save("first")
-        self.show("first", "window.level = 2;")
-        self.assert_live_without_feed()
 
 
 if __name__ == "__main__":

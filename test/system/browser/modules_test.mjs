@@ -38,7 +38,7 @@ const {scaleTop} = await load('chart.js');
 const {layout} = await load('graph.js');
 const {parseMetrics, quantile, rate, total} = await load('metrics.js');
 const {ordered} = await load('locks.js');
-const {clockWarning, dataDirWarning, matters, rows, singletonsOn} = await load('nodes.js');
+const {clockWarning, matters, rows, singletonsOn} = await load('nodes.js');
 const {Moves, byNode} = await load('singletons.js');
 const {SizeScan} = await load('states.js');
 const {busiestKeys, failingTypes, runningByHost, slowest, stalledKeys} = await load('types.js');
@@ -411,16 +411,6 @@ test('nothing is asked while nobody looks, and ever later after errors', async (
     Object.assign(globalThis, real);
     delete globalThis.document;
   }
-});
-
-test('nodes that keep the log in memory without --memory are named in a warning', () => {
-  const missing = {'paxtor.data-dir': 'missing'};
-  const member = (node, labels, open = true) => ({node, labels, open});
-  assert.equal(dataDirWarning([member('a', {}), member('b', missing, false)]), null);
-  assert.match(
-    dataDirWarning([member('c', missing), member('b', {}), member('a', missing)]),
-    /^No data directory on a, c: /,
-  );
 });
 
 test('a clock that is far from that of the leader is a warning', () => {

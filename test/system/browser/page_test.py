@@ -70,7 +70,7 @@ class PageTest(Page):
         second = self.cluster.lock("backup/db1")
         self.browser.wait_text("#waits-body", "backup/db1")
         self.browser.wait_text("#amounts", "1 request is waiting")
-        self.open("#/lock/backup%2Fdb1")
+        self.open("#/key/backup%2Fdb1")
         self.browser.wait_text("#why .verdict", "Held by", str(first.pid), "1 request is waiting")
         self.browser.wait_text("#why .waiters", str(second.pid))
         first.kill()
