@@ -209,9 +209,10 @@ void simulated_cluster::require_majority(const std::string& action, const std::s
 }
 
 template <class Answer, class Call>
-Answer simulated_cluster::ask(const std::string& action, const Call& call) {
+Answer simulated_cluster::ask(const std::string& action, const Call& call,
+                              const simulated_node* from) {
   require_majority(action);
-  const auto& asker = *any_joined();
+  const auto& asker = from != nullptr ? *from : *any_joined();
   const caf::scoped_actor self{asker.system(), true};
   Answer result;
   caf::error error;
@@ -226,11 +227,13 @@ Answer simulated_cluster::ask(const std::string& action, const Call& call) {
 void simulated_cluster::drain(const simulated_node& target) {
   target.require_running();
   const auto action = "drain node " + target.name();
+  const auto call = [&](const cluster& api, const auto& self) {
+    return admin{api}.drain(self, target.name(), {.deadline = timeout()});
+  };
   drain_report report;
   const auto settled = poll_until(timeout(), [&] {
-    report = ask<drain_report>(action, [&](const cluster& api, const auto& self) {
-      return admin{api}.drain(self, target.name(), {.deadline = timeout()});
-    });
+    // With TLS, only an operator may drain another node.
+    report = ask<drain_report>(action, call, &target);
     return report.singletons == report.staying;
   });
   if (report.singletons == 0)

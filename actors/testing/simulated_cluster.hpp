@@ -62,9 +62,9 @@ private:
   /// Whether a majority of the voters runs, if the node named `starting` does.
   [[nodiscard]] bool has_majority(const std::string& starting = {});
   void require_majority(const std::string& action, const std::string& starting = {});
-  /// Makes the request `call(cluster, self)` on any node, and returns its answer.
+  /// Makes the request `call(cluster, self)` on `from`, or else on any node. Returns its answer.
   template <class Answer, class Call>
-  Answer ask(const std::string& action, const Call& call);
+  Answer ask(const std::string& action, const Call& call, const simulated_node* from = nullptr);
   [[nodiscard]] std::string describe_nodes() const;
 
   const testing::cluster_options options_;

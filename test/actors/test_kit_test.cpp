@@ -7,8 +7,10 @@
 #include <string>
 #include <thread>
 
+#include <paxtor/admin.hpp>
 #include <paxtor/testing.hpp>
 
+#include "test/actors/authority.hpp"
 #include "test/actors/folder.hpp"
 #include "test/actors/nodes.hpp"
 
@@ -135,6 +137,29 @@ TEST_CASE("test kit: a crash gives no hand-over, no answer and no overlap") {
   REQUIRE(members.ended.size() == 1);
   CHECK(members.ended[0].node == host.name());
   CHECK(members.ended[0].reason == paxtor::end_reason::process_died);
+}
+
+TEST_CASE("test kit: with TLS, a drain and a crash need no operator's certificate") {
+  const paxtor::test::authority ca;
+  auto options = with_probes();
+  options.configure = [plain = options.configure, files = ca.files()](
+                        caf::actor_system_config& config, paxtor::node_options& node) {
+    plain(config, node);
+    node.tls_certificate = files.certificate;
+    node.tls_key = files.key;
+    node.tls_ca = files.ca;
+  };
+  const test_cluster cluster{options};
+  auto& caller = cluster.node("v1");
+  REQUIRE(increment(caller) == 1);
+  auto& first = cluster.host_of("p");
+  const caf::scoped_actor self{caller.system()};
+  REQUIRE(wait<paxtor::drain_report>(paxtor::admin{caller.cluster()}.drain(self, first.name())).code
+          == errc::forbidden);
+  first.drain();
+  CHECK(&cluster.host_of("p") != &first);
+  first.crash();
+  CHECK(increment(caller) == 1);
 }
 
 TEST_CASE("test kit: a drain hands over, and a stop is no crash") {
