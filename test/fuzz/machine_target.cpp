@@ -1,9 +1,11 @@
 // The registry, fed with entries that a log could hold: valid ones, malformed ones, late ones. Its
-// invariants must hold after each, and its image must be read back as the same.
+// invariants must hold after each, and its image must be read back as the same. Each input
+// is played at the newest feature level, and as an old log whose level is then raised.
 
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/registry/machine/machine.hpp"
 #include "test/fuzz/making.hpp"
+#include "test/support/ground/found.hpp"
 
 namespace paxtor::fuzz {
 
@@ -40,12 +42,10 @@ void read_image(const std::string& bytes) {
   }
 }
 
-} // namespace
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  fuzz::reader in{data, size};
+void play(fuzz::reader in, std::uint64_t level) {
   registry::machine reg;
-  std::uint64_t at = 0;
+  const ballot first_epoch{1, voter_id{1}};
+  auto at = ground::found(reg, first_epoch, level).value;
   for (int step = 0; step < max_steps && !in.done(); ++step) {
     registry::outcome out;
     switch (in.below(16)) {
@@ -81,6 +81,22 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     fuzz::taken += out.answers.empty() ? 0 : 1;
   }
   check_image(reg);
+  if (level == registry::newest_level)
+    return;
+  registry::outcome out;
+  reg.apply(index{++at},
+            registry::set_level{registry::newest_level, reg.epoch(), false, ground::usual_ttl_ms},
+            out);
+  fuzz::require(reg.standing().level == registry::newest_level, "an old level can be raised");
+  reg.check_all();
+  check_image(reg);
+}
+
+} // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  play({data, size}, registry::newest_level);
+  play({data, size}, size % registry::oldest_served_level);
   return 0;
 }
 

@@ -266,6 +266,8 @@ open_session make_open(reader& in) {
   what.labels = make_labels(in);
   what.capacity = in.number();
   what.seal = in.chance() ? sha256(make_secret(in)) : in.text(33);
+  // From the endpoint, so that the inputs in the corpus keep their length. The last one wraps.
+  what.ttl_ms = 3000 - what.endpoint.size() * 1000;
   return what;
 }
 
@@ -528,6 +530,7 @@ session::node_message make_node_message(reader& in) {
       what.address = in.chance() ? "127.0.0.1:4802" : in.text(8);
       what.decided_upto = slot{in.number()};
       what.stored_upto = slot{in.number()};
+      what.level = in.chance() ? in.number() : newest_level;
       return what;
     }
   }

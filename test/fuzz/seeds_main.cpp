@@ -26,28 +26,29 @@ registry::origin from(std::uint64_t session, std::uint64_t number) {
 }
 
 /// A short life: two nodes, a lock that both want, a name, an entry; one is silent, one ends.
+/// Three entries have founded the cluster, so the sessions are 4 and 5.
 std::vector<registry::command> commands() {
   using namespace registry;
-  open_session one{node_id{1}, 1, "n1", "h:1", {"t"}, {}, 2, sha256(secret)};
-  open_session two{node_id{2}, 1, "n2", "h:2", {"t"}, {}, 2, {}};
+  open_session one{node_id{1}, 1, "n1", "h:1", {"t"}, {}, 2, sha256(secret), 3000};
+  open_session two{node_id{2}, 1, "n2", "h:2", {"t"}, {}, 2, {}, 3000};
   const singleton_spec spec{"t", blob{"args"}, {}, {}, reserved_restart_policy};
   return {one,
           two,
-          acquire{from(1, 1), local_actor_id{1}, {key()}, {}, {}},
-          acquire{from(2, 1), local_actor_id{1}, {key()}, {}, {}},
-          resolve{from(2, 2), key(), spec},
-          started{from(1, 2), key(), token{5}, local_actor_id{2}},
-          put{from(1, 3), "k", key(), "1", 1},
-          drain{from(2, 3), "n1", true},
+          acquire{from(4, 1), local_actor_id{1}, {key()}, {}, {}},
+          acquire{from(5, 1), local_actor_id{1}, {key()}, {}, {}},
+          resolve{from(5, 2), key(), spec},
+          started{from(4, 2), key(), token{8}, local_actor_id{2}},
+          put{from(4, 3), "k", key(), "1", 1},
+          drain{from(5, 3), "n1", true},
           reap{1},
-          singleton_exited{from(1, 4), key(), token{5}, false, "moved"},
-          start_failed{from(2, 4), key(), token{9}, "no"},
-          forget{from(2, 5), key()},
-          owner_exited{from(1, 5), session_id{1}, local_actor_id{1}, "done"},
-          withdraw{from(2, 6), local_actor_id{1}, seq{1}},
-          expire_session{session_id{1}, ballot{1, voter_id{1}}},
+          singleton_exited{from(4, 4), key(), token{8}, false, "moved"},
+          start_failed{from(5, 4), key(), token{13}, "no"},
+          forget{from(5, 5), key()},
+          owner_exited{from(4, 5), session_id{4}, local_actor_id{1}, "done"},
+          withdraw{from(5, 6), local_actor_id{1}, seq{1}},
+          expire_session{session_id{4}, ballot{1, voter_id{1}}},
           certify_end{node_id{1}, {}, end_reason::process_died, secret, "status 0"},
-          close_session{session_id{2}, end_reason::left, "bye"}};
+          close_session{session_id{5}, end_reason::left, "bye"}};
 }
 
 std::vector<paxos::message> messages() {
@@ -98,12 +99,13 @@ std::vector<node_message> node_messages() {
   submit all;
   for (const auto& what : commands())
     all.commands.push_back(encode(what));
-  return {all,
-          renew{session_id{3}, 1, index{3}},
-          read{1, registry::query_why{key()}},
-          certify{{node_id{1}, {}, registry::end_reason::process_died, secret, {}}},
-          change_voters{1, voter_change::add, "v2", "127.0.0.1:4801", {}},
-          voter_report{voter_id{2}, "v2", "127.0.0.1:4801", slot{1}, slot{0}}};
+  return {
+    all,
+    renew{session_id{5}, 1, index{5}},
+    read{1, registry::query_why{key()}},
+    certify{{node_id{1}, {}, registry::end_reason::process_died, secret, {}}},
+    change_voters{1, voter_change::add, "v2", "127.0.0.1:4801", {}},
+    voter_report{voter_id{2}, "v2", "127.0.0.1:4801", slot{1}, slot{0}, registry::newest_level}};
 }
 
 std::vector<std::string> frames() {

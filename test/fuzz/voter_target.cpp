@@ -27,12 +27,15 @@ public:
     bounds.slots_kept = 2;
     bounds.chunk_bytes = 64;
     constexpr std::size_t effect_bytes = 256;
+    session::lease_options leases;
+    leases.founding.first_start = true;
     voter_.emplace(store_.load().state, paxos::configuration{{{self, "v1"}}}, paxos::timing{},
-                   bounds, session::lease_options{}, generator{7}, now_, effect_bytes);
+                   bounds, leases, generator{7}, now_, effect_bytes);
     take();
-    // An input is for a leader: it has none to wait for.
-    for (int i = 0; i < 40 && !voter_->state().leading; ++i)
+    // An input is for a leader that grants: it has nothing to wait for.
+    for (int i = 0; i < 40 && !serves(); ++i)
       pass(1);
+    fuzz::require(serves(), "a new cluster serves at the newest level");
   }
 
   void run(fuzz::reader& in) {
@@ -42,6 +45,12 @@ public:
   }
 
 private:
+  [[nodiscard]] bool serves() const {
+    const auto standing = voter_->machine().standing();
+    return standing.level == registry::newest_level
+           && standing.phase == registry::cluster_phase::serving;
+  }
+
   void turn(fuzz::reader& in) {
     switch (in.below(8)) {
       case 0:

@@ -5,6 +5,7 @@
 
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/base/codec.hpp"
+#include "test/support/ground/found.hpp"
 
 namespace paxtor::scope {
 
@@ -84,6 +85,8 @@ registry::origin first_of(session_id session) {
 
 registry_table::registry_table() {
   registry::machine reg;
+  // The epoch is below that of every candidate.
+  base_index_ = ground::found(reg, ballot{});
   registry::outcome out;
   const auto apply = [&](const registry::command& what) {
     base_index_ = base_index_.next();

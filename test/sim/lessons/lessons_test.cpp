@@ -8,6 +8,7 @@
 #include <doctest/doctest.h>
 
 #include "test/sim/lessons/told.hpp"
+#include "test/support/ground/found.hpp"
 
 namespace lessons_test {
 
@@ -213,7 +214,7 @@ TEST_CASE("lesson: a hundred thousand locks of a dead node go to their heirs in 
   // etcd revokes a thousand leases in a second. All at once, nobody else would be served meanwhile.
   constexpr std::uint64_t many = 100'000;
   registry::machine all;
-  paxtor::index at{0};
+  auto at = ground::found(all, ballot{1, voter_id{1}});
   const auto apply = [&](const registry::command& what) {
     registry::outcome out;
     all.apply(at = at.next(), what, out);
@@ -225,8 +226,6 @@ TEST_CASE("lesson: a hundred thousand locks of a dead node go to their heirs in 
     what.name = name;
     return apply(what).answers.front().what.opened;
   };
-  registry::outcome epoch;
-  all.begin_epoch(at = at.next(), ballot{1, voter_id{1}}, epoch);
   const auto dead = join(1, "x");
   const auto heir = join(2, "y");
   for (const auto session : {dead, heir})

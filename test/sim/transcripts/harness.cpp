@@ -24,6 +24,7 @@ harness::harness(const harness_options& how)
     : times_(session::timing_for(how.ttl)), types_(how.types) {
   leases_.ttl = how.ttl;
   leases_.tick = times_.tick;
+  leases_.founding.first_start = true;
   if (how.snapshot_entries != 0) {
     bounds_.snapshot_entries = how.snapshot_entries;
     bounds_.slots_kept = 0;
