@@ -15,8 +15,7 @@ using namespace std::chrono_literals;
 void balance_trial::run(moment since) {
   constexpr std::uint64_t keys = 40;
   const auto& how = all_.how;
-  if (how.shape == delay_shape::long_tail || 4 * how.delay_max > all_.times.heartbeat
-      || log().level() < registry::balance_level)
+  if (how.shape == delay_shape::long_tail || 4 * how.delay_max > all_.times.heartbeat)
     return;
   election_trial elections{all_, processes_, links_, random_.fork(), since};
   const auto members = log().state().ask(registry::query_members{}).members;

@@ -128,13 +128,12 @@ registry::status cell_model::expected(const registry::save& command, const kept&
     return registry::status::invalid;
   const auto old_size = size_in_quota(command.key, before);
   const auto new_size = size_in_quota(command.key, after);
-  const auto credit = level_ >= 3 ? command.credit : 0;
+  const auto credit = command.credit;
   if (new_size <= old_size + credit)
     return registry::status::ok;
-  if (level_ >= 2
-      && (command.room == disk_room::none || (command.room == disk_room::low && old_size == 0)))
+  if (command.room == disk_room::none || (command.room == disk_room::low && old_size == 0))
     return registry::status::full;
-  const bool is_new = level_ >= 2 && old_size == 0 && !command.by_operator;
+  const bool is_new = old_size == 0 && !command.by_operator;
   const auto most = credit != 0 ? quota_ + quota_ / 20 : is_new ? quota_ - quota_ / 20 : quota_;
   return bytes() - old_size + new_size > most ? registry::status::full : registry::status::ok;
 }
@@ -161,7 +160,7 @@ verdict cell_model::saved(index at, const registry::save& command, const ownersh
   const auto before = find(key);
   const auto after = after_save(before, at, command, owner.spec);
   if (const auto answers = size_of_new_answers(command, before.content);
-      level_ >= 3 && reply.code == status::full && answers != 0
+      reply.code == status::full && answers != 0
       && size_in_quota(command.key, after) <= size_in_quota(command.key, before) + answers)
     return wrong("a backlog drains",
                  "the save of " + name_of_cell(key) + " in entry " + to_string(at)
@@ -272,7 +271,7 @@ void cell_model::stop_if_ordered(const cell_key& key) {
   if (to_stop_.erase(key.second) == 0)
     return;
   const auto found = all_.find(key);
-  if (level_ < 3 || found == all_.end() || shown_as_stopped_.contains(key.second))
+  if (found == all_.end() || shown_as_stopped_.contains(key.second))
     return;
   auto& content = found->second.content;
   const auto is_message = [](const auto& part) { return part.first.starts_with("out:"); };

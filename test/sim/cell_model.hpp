@@ -52,9 +52,10 @@ struct cell_change {
 /// - C2: a start order has the last save, and goes to a host that reads its schema. An erase takes
 ///   effect with the end of the instance, and not before.
 /// - C6: the registry erases receipts only when all have expired, and no instance runs.
-/// - C7: a save is refused for room if and only if it grows beyond a limit. No cell is empty.
-/// - C17: from level 3 on, a stop marks the messages of its singleton as stuck.
-/// - C18: from level 3 on, a save may grow by its credit. Whatever credit its host claims, a save
+/// - C7: a save is refused for room if and only if it grows beyond a limit. New keys get only
+///   95 % of the quota. No cell is empty.
+/// - C17: a stop marks the messages of its singleton as stuck.
+/// - C18: a save may grow by its credit. Whatever credit its host claims, a save
 ///   that grows only by the answers to durable messages is never refused for room.
 class cell_model {
 public:
@@ -79,8 +80,6 @@ public:
   [[nodiscard]] verdict saved(index at, const registry::save& command, const ownership& owner,
                               const registry::answer& reply);
   void set_quota(std::uint64_t bytes) { quota_ = bytes; }
-  /// The cluster's feature level. From level 2 on, new keys get only 95 % of the quota.
-  void use_level(std::uint64_t level) { level_ = level; }
   /// This entry may erase the receipts that have expired by `cluster_ms`.
   void reaped(index at, std::uint64_t cluster_ms);
   /// The registry has accepted an operator's order.
@@ -115,7 +114,6 @@ private:
                                           const kept& after) const;
 
   std::map<cell_key, kept> all_;
-  std::uint64_t level_ = 0;
   std::uint64_t quota_ = std::uint64_t{64} << 20U;
   /// The newest command of each session that has replaced the state of a lock.
   std::map<std::pair<session_id, term>, seq> replaced_;
@@ -127,7 +125,7 @@ private:
   std::set<term> to_stop_;
   std::set<term> stopped_;
   /// As of the entry before. Another stop changes nothing in these, even if they have no mark, as
-  /// after an import or a stop below level 3.
+  /// after an import.
   std::set<term> shown_as_stopped_;
   std::set<cell_key> touched_;
   std::vector<cell_change> changes_;

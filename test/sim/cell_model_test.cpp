@@ -118,35 +118,30 @@ TEST_CASE("cell model: only growth is refused for room") {
   CHECK(log.model.look_at(counts));
 }
 
-TEST_CASE("cell model: from level 3 on, a full quota does not keep a message from being received") {
-  for (const std::uint64_t level : {2U, 3U}) {
-    history log;
-    log.model.use_level(level);
-    CHECK(log.accepts(log.by_host(100), status::ok));
-    log.model.set_quota(1);
-    auto command = log.by_host(110);
-    command.credit = 9;
-    CHECK(log.accepts(command, status::full));
-    command.credit = 10;
-    CHECK(log.accepts(command, status::full) == (level == 2));
-    // Its host claims no credit.
-    auto receipt = log.by_host(100);
-    receipt.parts["in:1"] = blob{"answer"};
-    CHECK(log.accepts(receipt, status::full) == (level == 2));
-  }
+TEST_CASE("cell model: a full quota does not keep a message from being received") {
+  history log;
+  CHECK(log.accepts(log.by_host(100), status::ok));
+  log.model.set_quota(1);
+  auto command = log.by_host(110);
+  command.credit = 9;
+  CHECK(log.accepts(command, status::full));
+  command.credit = 10;
+  CHECK_FALSE(log.accepts(command, status::full));
+  // Its host claims no credit.
+  auto receipt = log.by_host(100);
+  receipt.parts["in:1"] = blob{"answer"};
+  CHECK_FALSE(log.accepts(receipt, status::full));
 }
 
-TEST_CASE("cell model: from level 3 on, a stop marks the messages as stuck") {
-  for (const std::uint64_t level : {2U, 3U}) {
-    history log;
-    log.model.use_level(level);
-    auto command = log.by_host(1);
-    command.parts["out:1"] = blob{"message"};
-    command.extension.emplace();
-    CHECK(log.accepts(command, status::ok));
-    log.model.ordered({{}, log.key, control_action::stop, {}});
-    CHECK(log.accepts(log.order()) == (level == 2));
-  }
+TEST_CASE("cell model: a stop marks the messages as stuck") {
+  history log;
+  auto command = log.by_host(1);
+  command.parts["out:1"] = blob{"message"};
+  command.extension.emplace();
+  CHECK(log.accepts(command, status::ok));
+  CHECK(log.accepts(log.order()));
+  log.model.ordered({{}, log.key, control_action::stop, {}});
+  CHECK_FALSE(log.accepts(log.order()));
 }
 
 TEST_CASE("cell model: a start order has the last save, and goes to a host that reads it") {

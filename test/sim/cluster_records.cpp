@@ -19,7 +19,6 @@ cluster_record::cluster_record(cluster_id cluster, const paxos::configuration& f
     log.continue_from(origin->past);
     puts.inherit_offers(origin->puts);
   }
-  log.founded_by(first);
 }
 
 backup_ptr cluster_record::save(slot upto) const {

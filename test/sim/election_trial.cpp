@@ -97,8 +97,7 @@ bool election_trial::is_ready_for_succession(process& leads) const {
         || (all_.how.joins && p->joining().has_broken_connection()))
       return false;
     return !p->votes()
-           || (p->level() > 0 && p->voter().disk_idle()
-               && p->voter().last_index() == leads.voter().last_index());
+           || (p->voter().disk_idle() && p->voter().last_index() == leads.voter().last_index());
   };
   return others(leads).size() + 1 == leads.voter().voters().members.size() && !others(leads).empty()
          && leads.voter().get().get_proposer().idle() && std::ranges::all_of(processes_, is_ready);

@@ -28,7 +28,7 @@ public:
 
   /// L7, L8, S7: stops the leader, or kills it and certifies that. Every node must know its
   /// successor before an election timeout can end. Does nothing if links or disks are too slow to
-  /// tell, or if a voter is down or runs a build of level 0.
+  /// tell, or if a voter is down.
   void quick_succession(guardian& proofs);
 
 private:

@@ -69,17 +69,12 @@ std::size_t cost_of_save(const cell_change& before, const cell_change& after) {
 
 } // namespace
 
-void feed_cost_checker::saved(cluster_id cluster, const cell_change& change, bool has_feed) {
+void feed_cost_checker::saved(cluster_id cluster, const cell_change& change) {
   if (change.key.first != state_kind::singleton)
     return;
   auto& log = clusters_[cluster];
   auto& latest = log.latest[change.key.second];
-  // The first save at level 3 moves the maps of an older spill.
-  const bool moves_maps = latest.at <= log.last_without_feed;
-  if (!has_feed)
-    log.last_without_feed = change.at;
-  log.saves[change.at] +=
-    moves_maps ? cost_of_parts(change.content.parts) : cost_of_save(latest, change);
+  log.saves[change.at] += cost_of_save(latest, change);
   latest = change;
 }
 

@@ -23,9 +23,8 @@ public:
     std::size_t bytes = 0;
   };
 
-  /// REQUIRES: the changes of a cluster come in the order of its log. `has_feed`: the save was
-  /// made at level 3.
-  void saved(cluster_id cluster, const cell_change& change, bool has_feed = true);
+  /// REQUIRES: the changes of a cluster come in the order of its log.
+  void saved(cluster_id cluster, const cell_change& change);
   [[nodiscard]] verdict received(cluster_id cluster, const registry::feed_filter& filter,
                                  const registry::feed_page& page, account& reader);
 
@@ -34,7 +33,6 @@ private:
     /// The size of each save.
     std::map<index, std::size_t> saves;
     std::map<term, cell_change> latest;
-    index last_without_feed;
   };
 
   std::map<cluster_id, log_costs> clusters_;

@@ -17,8 +17,7 @@ namespace {
 constexpr std::size_t most_checkpoints = 4;
 
 bool can_follow(process& home) {
-  return home.alive() && home.cluster().valid() && home.level() >= registry::feed_level
-         && !home.node().leaving();
+  return home.alive() && home.cluster().valid() && !home.node().leaving();
 }
 
 } // namespace
@@ -122,11 +121,8 @@ void feed_readers::ask_later(reader& who, bool is_new_query) {
 void feed_readers::on_error(reader& who, const session::followed& news) {
   all_.note(who.follower, who.name + " is told: " + news.detail);
   who.is_current = false;
-  const bool is_refused = news.code == errc::invalid;
-  all_.counts.feed_refusals += is_refused ? 1 : 0;
-  // V1: the product's relay would end here. This reader asks again, until the level is raised.
-  if (is_refused && who.home->node().get_agent().level() >= registry::feed_level)
-    all_.judge.hear(wrong("feed level", who.name + " is refused: " + news.detail));
+  if (news.code == errc::invalid)
+    all_.judge.hear(wrong("feed cursor", who.name + " is refused: " + news.detail));
   if (!all_.calm && who.random.chance(who.move_percent))
     move(who);
   else
@@ -149,9 +145,7 @@ void feed_readers::on_page(reader& who, const session::followed& news) {
     who.costs = {};
   if (!bad)
     bad = all_.feed_costs.received(who.home->cluster(), who.filter, *news.page, who.costs);
-  if (log.level() < registry::feed_level)
-    bad = wrong("feed level", "gets a page at level " + std::to_string(log.level()));
-  else if (page.index > log.last().value)
+  if (page.index > log.last().value)
     bad = wrong("current feed", "is at entry " + std::to_string(page.index) + ", not yet chosen");
   if (bad)
     bad->what = who.name + " at " + who.home->name() + " " + bad->what;
@@ -178,7 +172,7 @@ void feed_readers::count(const change_list& page) {
 
 std::string feed_readers::missing() const {
   const auto& cluster = all_.clusters.current();
-  if (cluster.log.level() < registry::feed_level || nodes_with_feeds().empty())
+  if (nodes_with_feeds().empty())
     return {};
   for (const auto& who : readers_) {
     if (!has_node(who) || !who.is_current || who.home->cluster() != cluster.id)

@@ -25,10 +25,9 @@ session::durable_settings durable_settings_of(const knobs& how, const process& h
   const session::back_off_limits pauses{whole_ms(how.hold), whole_ms(how.hold * 4)};
   session::durable_settings settings{.schema = home.schema(),
                                      .remember_ms = whole_ms(how.remember),
-                                     .transactional = random.chance(how.waits ? 90 : 60),
+                                     .transactional = random.chance(90),
                                      .alarm_pauses = pauses,
-                                     .refusal_pauses = pauses,
-                                     .checks_size_for_ms = pauses.longest_ms};
+                                     .refusal_pauses = pauses};
   if (how.rows_percent == 0)
     return settings;
   settings.nonce = random.next() | 1U;
@@ -180,7 +179,7 @@ void instance_model::arm() {
 session::clock_reading instance_model::read_clocks() {
   const auto now_ms = owner_.home_.wall_ms();
   all_.states.read_clock(where_.key, std::min(now_ms, owner_.cluster_ms()));
-  return {now_ms, owner_.cluster_ms(), owner_.node_.get_agent().level()};
+  return {now_ms, owner_.cluster_ms()};
 }
 
 bool instance_model::has_lease() {

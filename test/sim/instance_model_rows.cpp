@@ -43,9 +43,7 @@ std::string name_of_simulated_row(const knobs& how, std::uint64_t number) {
 } // namespace
 
 bool instance_model::uses_rows() {
-  return all_.how.rows_percent != 0 && !all_.calm
-         && owner_.node_.get_agent().level() >= registry::extended_cells_level
-         && random_.chance(all_.how.rows_percent);
+  return all_.how.rows_percent != 0 && !all_.calm && random_.chance(all_.how.rows_percent);
 }
 
 deed_id instance_model::record(row_checker::deed done) {
@@ -95,8 +93,6 @@ void instance_model::change_rows(turn_id before) {
   auto& rows = turns_.rows();
   auto& expected = all_.rows.map_after(memory_.state) = all_.rows.map_after(before);
   const bool changes = !memory_.erased && uses_rows();
-  if (changes)
-    turns_.use_rows();
   if (memory_.erased && all_.how.feed) {
     clear_all_maps();
     expected.clear();

@@ -215,14 +215,17 @@ knobs knobs::draw(generator random) {
   k.late_turn_percent = static_cast<unsigned>(random.chance(50) ? random.between(1, 30) : 0);
   k.reaped_at_once =
     static_cast<unsigned>(random.chance(60) ? random.between(1, 4) : registry::reaped_at_first);
-  // A new cluster waits for each founder once more, so none may be lost for good.
-  if ((k.change_every != duration{} || !k.loses_stores()) && random.chance(70))
-    k.new_build_percent = static_cast<unsigned>(random.chance(50) ? 100 : random.between(1, 90));
+  // Most runs in which every voter comes back or is replaced have an upgrade, or orders.
+  const bool is_tended = (k.change_every != duration{} || !k.loses_stores()) && random.chance(70);
+  if (is_tended && !random.chance(50)) {
+    k.old_slots = static_cast<unsigned>(random.between(1, 90));
+    k.old_level = k.old_slots % registry::oldest_served_level;
+  }
   // From a copy, so that the other knobs of a seed do not depend on it.
   if (auto own = generator{random}.fork(); own.chance(50))
     k.move_leader_every = sim::draw(own, k.ttl / 4, k.ttl * 3);
   draw_joining(random, k);
-  if (k.new_build_percent != 0 && random.chance(60)) {
+  if (is_tended && random.chance(60)) {
     k.order_every = sim::draw(random, 100ms, 2s);
     k.poison_percent = static_cast<unsigned>(random.chance(50) ? random.between(1, 100) : 0);
   }
@@ -238,27 +241,14 @@ knobs knobs::draw(generator random) {
 void knobs::add_state() {
   state = true;
   name_percent += 30;
-  // At level 0 a durable type never starts. Only an effect tells callers that, and no sync does.
   effect_bytes = std::max(effect_bytes, 300U);
-  add_new_builds();
 }
 
 void knobs::add_feed() {
   feed = true;
-  new_build_percent = 100;
   rows_percent = std::max(rows_percent, 60U);
   erase_weight += 10;
   state_fault_every /= 2;
-}
-
-void knobs::add_new_builds() {
-  if (new_build_percent != 0)
-    return;
-  new_build_percent = 100;
-  if (change_every == duration{}) {
-    durable = true;
-    lost_disk_weight = 0;
-  }
 }
 
 std::string knobs::text() const {
@@ -305,6 +295,8 @@ std::string knobs::problem() const {
     return "keys, names, snapshot_entries, slots_kept, effect_bytes and reaped_at_once are above 0";
   if (unmerged_bytes == 0 || batch_rows == 0)
     return "unmerged_bytes and batch_rows are above 0";
+  if (old_level > registry::newest_level)
+    return "old_level: there is no such feature level";
   if (salt > most_salt)
     return "salt: more than a thousand";
   if (!durable && (full_disk_weight + bad_disk_weight + lost_disk_weight + blackout_weight) != 0)

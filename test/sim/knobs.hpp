@@ -114,9 +114,10 @@ struct knobs {
   unsigned reaped_at_once = 0;
   /// How long a node with a few unanswered commands holds back further ones. 0: never.
   duration gather_for{};
-  /// Processes that start with a build of the newest level. The others start at level 0, and may be
-  /// upgraded when they restart (V1). 0: there are no upgrades.
-  unsigned new_build_percent = 0;
+  /// V3: the stores begin with a log of about so many slots, at this feature level: see
+  /// write_old_log. 0 slots: they begin empty. They do not count in runs that join.
+  unsigned old_slots = 0;
+  unsigned old_level = 0;
 
   // Joining (L5, B1, B2). The knobs after `joins` count only with it.
   /// True: stores start blank, and every node runs session::joining. False: the run starts with a
@@ -171,11 +172,6 @@ struct knobs {
   /// Of the lives of processes draw their options anew: a ttl from `ttl` to `longest_ttl()`, and
   /// whatever else an operator may change. It follows from the seed's number: see knobs_of.
   unsigned new_options_percent = 0;
-  /// In runs that join: the cluster stays at feature level 1, where all nodes need the same ttl. An
-  /// operator changes it now and then, and no cluster is founded again or restored.
-  bool level_1 = false;
-  /// In the other runs: so many of the new builds have level 2. A restart may upgrade them again.
-  unsigned level_2_percent = 0;
 
   /// S6: the voters want an operator's certificate for operators' calls. Processes with odd numbers
   /// have none, and claim one in their frames. It follows from the seed's number: see knobs_of.
@@ -208,13 +204,11 @@ struct knobs {
   /// The knobs of a seed.
   [[nodiscard]] static knobs draw(generator random);
 
-  /// Makes this a run with saved state. That needs feature level 1, and callers of singletons.
+  /// Makes this a run with saved state. That needs callers of singletons.
   void add_state();
   /// Makes this a run with readers of the feed, and with much for them to read.
   /// REQUIRES: `add_state` was called.
   void add_feed();
-  /// Makes sure that some builds have a feature level above 0.
-  void add_new_builds();
 
   /// One line, `name=value` each. Durations are in microseconds.
   [[nodiscard]] std::string text() const;
@@ -294,7 +288,8 @@ void knobs::each(Self& self, F&& f) {
   f("effect_bytes", self.effect_bytes);
   f("reaped_at_once", self.reaped_at_once);
   f("gather_for_us", self.gather_for);
-  f("new_build_percent", self.new_build_percent);
+  f("old_slots", self.old_slots);
+  f("old_level", self.old_level);
   f("joins", self.joins);
   f("first_start", self.first_start);
   f("grows", self.grows);
@@ -328,8 +323,6 @@ void knobs::each(Self& self, F&& f) {
   f("cell_io_max_us", self.cell_io_max);
   f("feed", self.feed);
   f("new_options_percent", self.new_options_percent);
-  f("level_1", self.level_1);
-  f("level_2_percent", self.level_2_percent);
   f("require_operator", self.require_operator);
   f("load", self.load);
   f("calls", self.calls);

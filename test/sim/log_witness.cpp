@@ -7,7 +7,6 @@
 
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/paxos/batches.hpp"
-#include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/session/voter/new_cluster.hpp"
 #include "libpaxtor/session/voter/replay.hpp"
 #include "test/sim/journal.hpp"
@@ -74,13 +73,8 @@ verdict log_witness::apply(const paxos::entry& what) {
   const bool was_reaped = !state_.has_to_reap();
   if (!session::apply_entry(state_, {last_, upto_, what}, result))
     return {};
-  judged_.at_level(level(), was_blank);
-  if (auto voters = paxos::configuration_of(what))
-    voters_ = std::move(*voters);
-  if (auto bad = check_level())
-    return bad;
-  if (what.kind == paxos::entry_kind::begin && level() == 0)
-    return wrong("level", "entry " + to_string(last_) + " is a `begin`, and the level is 0");
+  if (was_blank)
+    judged_.founded_at(level());
   if (what.kind == paxos::entry_kind::begin) {
     if (auto bad = supervision_.began(result))
       return bad;
@@ -99,31 +93,34 @@ verdict log_witness::apply(const paxos::entry& what) {
   registry::command done;
   if (what.kind != paxos::entry_kind::command || !decode(what.data, done))
     return {};
+  if (auto bad = check_level(done))
+    return bad;
   if (auto bad = check_rights(done))
     return bad;
   if (auto bad = judged_.applied(last_, done, result, !state_.has_to_reap()))
     return bad;
   if (auto bad = balance_.applied(done, result))
     return bad;
-  if (level() >= 2)
+  // An old log follows other rules for singletons.
+  if (level() >= registry::oldest_served_level) {
     if (auto bad = judged_.placed_at_once(done, result))
       return bad;
-  if (level() > 0)
-    if (auto bad = supervision_.applied(done, result, judged_.sessions(), level(), was_reaped))
+    if (auto bad = supervision_.applied(done, result, judged_.sessions(), was_reaped))
       return bad;
+  }
   // R7; now and then, since it costs more than the entry.
   if (const auto& key = judged_.last_key(); !key.empty() && draw_of(last_) % 4 == 1)
     return judged_.looks_at(state_, key);
   return {};
 }
 
-verdict log_witness::check_level() const {
-  for (const auto& voter : voters_.members)
-    if (const auto build = builds_.find(voter.id);
-        build != builds_.end() && build->second < level())
-      return wrong("level", "after entry " + to_string(last_) + " the level is "
-                              + std::to_string(level()) + ", above that of voter " + voter.name);
-  return {};
+verdict log_witness::check_level(const registry::command& done) const {
+  const auto* wish = std::get_if<registry::open_session>(&done);
+  if (wish == nullptr || level() >= registry::oldest_served_level
+      || judged_.sessions().epoch() == old_epoch_)
+    return {};
+  return wrong("level", "entry " + to_string(last_) + " admits " + wish->name + " at level "
+                          + std::to_string(level()));
 }
 
 verdict log_witness::check_rights(const registry::command& done) const {
@@ -152,12 +149,6 @@ verdict log_witness::look() {
   if (!picked_for_images(last_))
     return {};
   const auto image = state_.image();
-  if (level() == 0 && registry::version_of_image(image.view()) != registry::level_0_image)
-    return wrong("level", "at level 0 an image is written that Paxtor 0.1.0 cannot read");
-  if (level() == 1 && registry::version_of_image(image.view()) != registry::level_1_image)
-    return wrong("level", "at level 1 an image is written that Paxtor 0.2.0 cannot read");
-  if (level() == 2 && registry::version_of_image(image.view()) != registry::level_2_image)
-    return wrong("level", "at level 2 an image is written that Paxtor 0.3.0 cannot read");
   if (draw % 32 == 0) {
     state_.check_all();
     registry::machine copy;

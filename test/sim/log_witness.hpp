@@ -38,16 +38,10 @@ public:
   /// Applies what has been chosen since.
   [[nodiscard]] verdict follow();
 
-  /// This voter runs a build of this feature level from now on.
-  void runs(voter_id voter, std::uint64_t level) { builds_[voter] = level; }
+  /// The log begins with entries of an earlier release, whose last leader had this epoch.
+  void old_log_has(ballot epoch) { old_epoch_ = epoch; }
   /// S6: the voters require an operator's certificate, and this node has none.
   void is_no_operator(node_id node) { no_operators_.insert(node); }
-  /// The voters that the cluster is founded with.
-  void founded_by(paxos::configuration voters) { voters_ = std::move(voters); }
-  /// Whether a node has joined yet, or the level was raised.
-  [[nodiscard]] bool is_in_use() const {
-    return state_.standing().phase != registry::cluster_phase::blank;
-  }
   /// B1: false until a new cluster has begun to grant.
   [[nodiscard]] bool grants() const {
     return state_.standing().phase == registry::cluster_phase::serving;
@@ -73,8 +67,8 @@ private:
   [[nodiscard]] verdict apply_next(const blob& value);
   [[nodiscard]] verdict apply(const paxos::entry& what);
   [[nodiscard]] verdict look();
-  /// V1: every voter can apply what the log has, and read what is stored.
-  [[nodiscard]] verdict check_level() const;
+  /// V3: no leader of this release admits a session at an old level.
+  [[nodiscard]] verdict check_level(const registry::command& done) const;
   /// S6: no call of a node that is no operator is in the log, or recorded as an operator's.
   [[nodiscard]] verdict check_rights(const registry::command& done) const;
 
@@ -86,8 +80,7 @@ private:
   slot upto_;
   index last_;
   index last_epoch_entry_;
-  paxos::configuration voters_;
-  std::map<voter_id, std::uint64_t> builds_;
+  ballot old_epoch_;
   std::set<node_id> no_operators_;
 };
 

@@ -39,7 +39,7 @@ const calmer all_calmer[] = {
   {"keep_percent", "0"},
   {"large_percent", "0"},
   {"rows_percent", "0"},
-  {"level_2_percent", "0"},
+  {"old_slots", "0"},
   {"new_schema_percent", "0"},
   {"standbys", "0"},
   {"clients", "0"},

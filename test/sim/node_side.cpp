@@ -223,7 +223,7 @@ void node_side::after_leaving() {
   if (!core_->has_ended())
     return home_.later(10ms, [this] { after_leaving(); });
   // L7: or it ends now, as after SIGTERM.
-  if (home_.votes() && home_.level() > 0 && random_.chance(70))
+  if (home_.votes() && random_.chance(70))
     return home_.voter().retire([this] { home_.crash("left"); });
   if (home_.votes())
     home_.voter().unseal();

@@ -36,7 +36,7 @@ void observer_model::on_report(const holder_report& report) {
 }
 
 std::string observer_model::unsettled() const {
-  if (!all_.how.sharing || node_.leaving() || node_.get_agent().level() < 2)
+  if (!all_.how.sharing || node_.leaving())
     return {};
   const auto truth =
     holders_text(home_.record().log.judged().locks().holders_of(lock_key(0).text()));

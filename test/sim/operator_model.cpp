@@ -21,12 +21,11 @@ void operator_model::start() {
     next_change();
   if (all_.how.drain_every != duration{})
     next_drain();
-  if (all_.how.new_build_percent != 0)
+  if (all_.how.old_slots != 0)
     next_raise();
   if (all_.how.order_every != duration{})
     next_order();
-  if (all_.how.move_leader_every != duration{}
-      && (all_.how.joins || all_.how.new_build_percent != 0))
+  if (all_.how.move_leader_every != duration{})
     next_leader_move();
 }
 
@@ -97,8 +96,7 @@ void operator_model::next_drain() {
 
 void operator_model::next_raise() {
   all_.events.after(draw_around(raises_, all_.how.ttl * 2), [this] {
-    if (all_.calm || all_.how.level_1
-        || all_.clusters.current().log.level() == registry::newest_level)
+    if (all_.calm || all_.clusters.current().log.level() == registry::newest_level)
       return;
     ask({0, session::voter_change::raise_level, {}, {}, {}}, 12, raises_.fork());
     next_raise();

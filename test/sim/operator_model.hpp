@@ -31,7 +31,7 @@ public:
 private:
   void next_change();
   void next_drain();
-  /// V1: asks for the next feature level, whether or not all voters are upgraded.
+  /// V1: asks for the newest feature level, while the leader raises an old one by itself.
   void next_raise();
   /// Stops, restarts or moves a singleton, lifts its quarantine, rebalances, or repeats a drain.
   void next_order();

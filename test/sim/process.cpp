@@ -1,7 +1,6 @@
 #include "test/sim/process.hpp"
 
 #include "libpaxtor/base/canary.hpp"
-#include "libpaxtor/session/join/ttl_guard.hpp"
 #include "test/sim/describe.hpp"
 #include "test/sim/model_promise.hpp"
 #include "test/sim/supervision_checker.hpp"
@@ -36,6 +35,17 @@ void process::put_back(paxos::recovered state, paxos::openings_note openings) {
   old_copy_ = true;
 }
 
+void process::had_life(ended_life life) {
+  all_.where.nodes[life.node] = number_;
+  ended_lives_.push_back(std::move(life));
+}
+
+void process::had_stored(paxos::write what) {
+  store_->append(std::move(what));
+  store_->begin_sync(1);
+  (void)store_->complete_sync();
+}
+
 cluster_record* process::cluster_of_store() const {
   if (!has_store())
     return nullptr;
@@ -57,14 +67,13 @@ void process::on_durable(const paxos::write& what) {
       all_.judge.hear(
         cluster->agreement.accepted(store_id(), x->where, x->value.at, x->value.value));
   all_.judge.hear(cluster->durability.wrote(store_id(), what));
-  const auto level_before = cluster->log.level();
   all_.judge.hear(cluster->log.follow());
   for (const auto& change : cluster->log.take_cell_changes()) {
     all_.judge.hear(all_.states.saved(cluster->id, change));
     all_.judge.hear(all_.rows.saved(cluster->id, change));
     if (all_.how.feed) {
       all_.feed.saved(cluster->id, change);
-      all_.feed_costs.saved(cluster->id, change, level_before >= registry::feed_level);
+      all_.feed_costs.saved(cluster->id, change);
     }
   }
 }
@@ -88,33 +97,13 @@ bool process::crash_if_disk_fails() {
   return true;
 }
 
-void process::choose_build() {
-  // At level 0 there is no B1 and no B2.
-  if (all_.how.joins)
-    level_ = all_.how.level_1 ? 1 : registry::newest_level;
-  if (all_.how.joins || all_.how.new_build_percent == 0 || level_ == registry::newest_level)
-    return;
-  // From a copy, so that runs with and without upgrades draw the same otherwise.
-  auto own = generator{random_}.fork();
-  if (life_ == 1 ? own.chance(all_.how.new_build_percent)
-                 : all_.clusters.current().log.is_in_use() && own.chance(60))
-    level_ = own.chance(all_.how.level_2_percent) ? 2 : registry::newest_level;
-}
-
 duration process::choose_ttl(generator& random, bool anew) {
-  auto& site = all_.site;
-  if (all_.how.level_1) {
-    // The operator does what the error says.
-    if (has_store() && !session::check_start_ttl(store_->leases(), site.ttl).empty())
-      site.ttl = session::logged_ttl(store_->leases().ttl_ms);
-    return site.ttl;
-  }
   // Runs that start formed have no hellos, which would keep a node with another ttl out.
   const auto& cluster = all_.clusters.current();
   if (std::exchange(keeps_usual_ttl, false) || !anew || cluster.lost
-      || cluster.log.level() < registry::own_ttl_level)
+      || cluster.log.level() < registry::oldest_served_level)
     return all_.how.ttl;
-  return draw(random, all_.how.ttl, site.max_ttl);
+  return draw(random, all_.how.ttl, all_.site.max_ttl);
 }
 
 void process::choose_options() {
@@ -127,7 +116,8 @@ void process::choose_options() {
     leases_.alone = std::make_shared<model_promise>();
   leases_.ttl = choose_ttl(own, anew);
   leases_.max_session_ttl = site.max_ttl;
-  leases_.founding = {level_, site.first_start, site.token_floor};
+  leases_.founding.first_start = site.first_start;
+  leases_.founding.token_floor = site.token_floor;
   if (!anew)
     return;
   leases_.gather_for = own.chance(50) ? duration{0} : draw(own, duration{100}, duration{5000});
@@ -144,9 +134,8 @@ void process::start() {
   alive_ = true;
   paused_ = false;
   ++life_;
-  choose_build();
   choose_options();
-  if (all_.how.state && level_ > 0)
+  if (all_.how.state)
     schema_ = random_.chance(all_.how.new_schema_percent) ? 2 : 1;
   all_.note(life_, name() + " starts, life " + std::to_string(life_)
                      + (leases_.ttl == all_.how.ttl
@@ -188,7 +177,6 @@ void process::enter(cluster_id cluster) {
 }
 
 void process::make_voter(const paxos::recovered& state, const paxos::configuration& founders) {
-  record().log.runs(state.self, level_);
   all_.judge.hear(record().durability.starts(state.self, state));
   voter_ = std::make_unique<voter_side>(all_, *this, *store_, state, founders, random_.fork());
 }

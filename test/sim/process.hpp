@@ -125,6 +125,11 @@ public:
   };
   [[nodiscard]] const std::vector<ended_life>& ended_lives() const { return ended_lives_; }
 
+  /// Before the run, it had this life, and made this write durable. Both REQUIRE: it has not
+  /// started yet.
+  void had_life(ended_life life);
+  void had_stored(paxos::write what);
+
   /// Its store may be lost, by a disk or (memory) by the end of the process, with the voter.
   bool may_lose_store = true;
   /// Neither its store is ever lost, nor is it ever removed from the voters, where others may lose
@@ -135,9 +140,6 @@ public:
   /// In runs that change the voters or join: whenever it has no store it is given a new one at its
   /// next start, and is a standby of the cluster until it is made a voter (L6).
   bool stands_by = false;
-
-  /// The highest feature level that the build of this life applies.
-  [[nodiscard]] std::uint64_t level() const { return level_; }
 
   /// The options of this life.
   [[nodiscard]] const session::lease_options& leases() const { return leases_; }
@@ -164,7 +166,6 @@ private:
   void run(std::uint64_t life, const action& what);
   void end_life();
   void forget_store();
-  void choose_build();
   void choose_options();
   [[nodiscard]] duration choose_ttl(generator& random, bool anew);
   void make_voter(const paxos::recovered& state, const paxos::configuration& founders);
@@ -182,7 +183,6 @@ private:
   bool lost_store_ = false;
   session::voters_now known_voters_;
   std::uint64_t life_ = 0;
-  std::uint64_t level_ = 0;
   std::uint64_t schema_ = 0;
   session::lease_options leases_;
   std::optional<model_store> store_;

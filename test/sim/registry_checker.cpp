@@ -261,31 +261,31 @@ verdict registry_checker::effects(index at, const registry::outcome& out) {
 
 verdict registry_checker::effect_of(index at, const registry::effects_for& to,
                                     const registry::effect& what) {
-  return std::visit(
-    cases{
-      [&](const registry::lock_granted& x) {
-        grants_.emplace_back(owner_id{to.session, x.actor}, x);
-        return verdict{};
-      },
-      [&](const registry::start_singleton& x) {
-        if (locks_.paused())
-          return wrong("new cluster", x.name.text() + " is started before `begin`");
-        const auto& host = sessions_.find(to.session)->what;
-        // B1: an order that was held back may be that of any resolve.
-        const bool for_message = level_ >= 3 && (begins_ || resolved_for_message_ == x.name);
-        if (auto bad = names_.started_by_order(at, to.session, host, x, for_message))
-          return bad;
-        return cells_.started(host, x, begins_);
-      },
-      [&](const registry::name_located& x) { return names_.located(x.where); },
-      [](const registry::name_gone&) { return verdict{}; },
-      [](const registry::name_pending&) { return verdict{}; },
-      [&](const registry::hand_over& x) {
-        names_.moves(x.name);
-        return verdict{};
-      },
-    },
-    what);
+  return std::visit(cases{
+                      [&](const registry::lock_granted& x) {
+                        grants_.emplace_back(owner_id{to.session, x.actor}, x);
+                        return verdict{};
+                      },
+                      [&](const registry::start_singleton& x) {
+                        if (locks_.paused())
+                          return wrong("new cluster", x.name.text() + " is started before `begin`");
+                        const auto& host = sessions_.find(to.session)->what;
+                        // B1: an order that was held back may be that of any resolve.
+                        const bool for_message = begins_ || resolved_for_message_ == x.name;
+                        if (auto bad =
+                              names_.started_by_order(at, to.session, host, x, for_message))
+                          return bad;
+                        return cells_.started(host, x, begins_);
+                      },
+                      [&](const registry::name_located& x) { return names_.located(x.where); },
+                      [](const registry::name_gone&) { return verdict{}; },
+                      [](const registry::name_pending&) { return verdict{}; },
+                      [&](const registry::hand_over& x) {
+                        names_.moves(x.name);
+                        return verdict{};
+                      },
+                    },
+                    what);
 }
 
 void registry_checker::keep_versions(index at) {

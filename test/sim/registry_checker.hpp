@@ -27,7 +27,7 @@ public:
   /// (S5). REQUIRES: every entry, in order.
   [[nodiscard]] verdict applied(index at, const registry::command& what,
                                 const registry::outcome& out, bool all_reaped = true);
-  /// S5, from level 2 on: a resolve that is answered `starting` leaves the singleton on a host that
+  /// S5: a resolve that is answered `starting` leaves the singleton on a host that
   /// lives. REQUIRES: `applied` has just seen this entry.
   [[nodiscard]] verdict placed_at_once(const registry::command& command,
                                        const registry::outcome& out) const;
@@ -43,12 +43,9 @@ public:
   [[nodiscard]] verdict looks_at(const registry::machine& state, const std::string& key) const;
   /// Compares the cells that entry `at` may have changed. REQUIRES: after every entry.
   [[nodiscard]] verdict looks_at_cells(index at, const registry::machine& state);
-  /// The cluster is at this feature level.
-  /// C7: one that is `founded` at level 2 or above has a larger quota.
-  void at_level(std::uint64_t level, bool founded) {
-    level_ = level;
-    cells_.use_level(level);
-    if (founded && level >= 2)
+  /// C7: a cluster that is founded at level 2 or above has a larger quota.
+  void founded_at(std::uint64_t level) {
+    if (level >= 2)
       cells_.set_quota(std::uint64_t{8} << 30U);
   }
 
@@ -100,7 +97,6 @@ private:
   std::optional<term> resolved_for_message_;
   /// C20: a resolve of these may have to wait.
   std::set<term> ever_held_;
-  std::uint64_t level_ = 0;
   versions reads_;
   std::uint64_t applied_ = 0;
   std::uint64_t deadlocks_ = 0;

@@ -31,6 +31,11 @@ struct log_of_one {
     outcome out;
     state.begin_epoch(paxtor::index{at}, epoch, out);
     judged.began_epoch(epoch);
+    judged.pause();
+    REQUIRE(!apply(set_level{newest_level, epoch, false, 3000}));
+    outcome begun;
+    state.begin_granting(paxtor::index{++at}, begun);
+    REQUIRE(!judged.began(paxtor::index{at}, begun));
   }
 
   using tamper = std::function<void(outcome&)>;

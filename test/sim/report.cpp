@@ -90,7 +90,8 @@ std::string summary(const stats& all, std::size_t findings, double seconds) {
          + n(all.balance_trials) + " scale-outs, " + n(all.automatic_moves) + " automatic moves\n";
   out += "joining: " + n(all.clusters_founded) + " clusters founded, " + n(all.second_clusters)
          + " beside another, " + n(all.restores) + " restores, " + n(all.old_copies)
-         + " old copies put back, " + n(all.stores_rejected) + " stores rejected\n";
+         + " old copies put back, " + n(all.stores_rejected) + " stores rejected, "
+         + n(all.old_logs) + " old logs\n";
   out += "state: " + n(all.saves_checked) + " saves and erases, " + n(all.saves_refused)
          + " refused for room, " + n(all.states_loaded) + " loads by hosts, " + n(all.state_answers)
          + " answers (" + n(all.repeats) + " to repeats), " + n(all.alarms) + " alarms, "
@@ -105,8 +106,7 @@ std::string summary(const stats& all, std::size_t findings, double seconds) {
          + " hang-ups\n";
   out += "feed: " + n(all.feed_pages) + " pages, " + n(all.feed_moments) + " of them current, "
          + n(all.feed_resets) + " resets, " + n(all.feed_erases) + " erases, " + n(all.feed_clears)
-         + " clears, " + n(all.feed_spills) + " changes of spilled singletons, "
-         + n(all.feed_refusals) + " refusals below level 3\n";
+         + " clears, " + n(all.feed_spills) + " changes of spilled singletons\n";
   out += "checked: " + n(all.grants) + " grants (" + n(all.overlaps_exempted)
          + " overlaps of a frozen owner), " + n(all.requests) + " requests, " + n(all.slots_chosen)
          + " slots, " + n(all.images_compared) + " registry images, " + n(all.durability_checked)

@@ -27,13 +27,9 @@ std::string knobs_of(const run_options& options, knobs& out) {
   out = knobs::draw(generator_of(options.seed).fork());
   // By the number and not by a draw, so that the seeds in seeds.txt stay the runs that they were.
   out.joins = options.seed % 6 == 2 || options.seed % 6 == 3;
-  if (options.seed % 7 == 5) {
-    out.new_options_percent = 60;
-    out.level_1 = options.seed % 4 == 0;
-  }
+  out.new_options_percent = options.seed % 7 == 5 ? 60 : 0;
   // The first thousand stay as they were too, for the canaries.
   out.require_operator = options.seed > 1000 && options.seed % 11 == 7;
-  out.level_2_percent = options.seed > 100'000 && options.seed % 17 < 3 ? 50 : 0;
   out.parent_percent = options.seed > 1000 && options.seed % 19 / 3 == 2 ? 50 : 0;
   out.alone = options.seed > 1000;
   out.mends = options.seed > 1000 && options.seed % 23 < 16;
@@ -58,17 +54,14 @@ std::string knobs_of(const run_options& options, knobs& out) {
   out.balance = options.seed > 1'000'000 && options.seed % 31 < 4;
   for (const auto& [name, value] : options.differs.set)
     out.balance = name == "balance" ? value == "1" : out.balance;
-  if (out.sharing || out.balance)
-    out.add_new_builds();
   for (const auto& [name, value] : options.differs.set)
     if (!out.set(name, value))
       return "no knob takes " + name + "=" + value + "; a trace begins with all of them";
   // The founder must stay a voter, or the older cluster would not call it.
   if (out.joins && out.grows)
     out.change_every = {};
-  out.level_1 = out.level_1 && out.joins && out.durable;
-  if (out.level_1)
-    out.refound_weight = out.restore_weight = 0;
+  if (out.joins)
+    out.old_slots = 0;
   return out.problem();
 }
 

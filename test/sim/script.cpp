@@ -69,7 +69,7 @@ registry::singleton_spec spec_of(std::uint64_t number) {
       out.restart = registry::restart_policy::on_failure;
       break;
     default:
-      // Seldom the reserved one: it is refused while the cluster is at level 0 (V1).
+      // Seldom the reserved one, which every release applies and stores.
       out.restart =
         number % 8 == 7 ? registry::reserved_restart_policy : registry::restart_policy::on_failure;
   }

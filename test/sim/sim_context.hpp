@@ -65,8 +65,6 @@ struct site_settings {
   backup_ptr restoring;
   /// The voters' option max_ttl. No process starts with a longer ttl.
   duration max_ttl{};
-  /// With the knob level_1: the ttl that every node is started with.
-  duration ttl{};
   /// The highest token of any cluster that was lost.
   std::uint64_t last_lost_token = 0;
 };
@@ -85,7 +83,7 @@ struct sim_context {
         exclusion(thaw_grace),
         net(events, story, judge, counts, chosen, network_random) {
     leases.ttl = how.ttl;
-    leases.min_session_ttl = site.ttl = how.ttl;
+    leases.min_session_ttl = how.ttl;
     site.max_ttl = how.longest_ttl();
     leases.reaped_at_once = how.reaped_at_once;
     leases.gather_for = how.gather_for;

@@ -65,7 +65,6 @@ void singleton_host::start(const registry::start_singleton& what) {
   if (spawning_.contains(key) || times_.contains(key))
     all_.judge.hear(wrong("one start", home_.name() + " was told twice to start " + what.name.text()
                                          + " with token " + to_string(what.grant)));
-  host_.on_level(node_.get_agent().level());
   use([&](time_point) { host_.on_start(what); });
 }
 

@@ -51,7 +51,7 @@ void site_operator::look() {
   if (all_.how.grows && has_cluster() && !all_.calm)
     grow();
   if (all_.how.new_options_percent != 0 && has_cluster() && !all_.calm && random_.chance(10))
-    all_.how.level_1 ? change_ttl() : give_generous_floor();
+    give_generous_floor();
   // While faults last, the operator takes its time.
   for (auto& node : processes_)
     if (all_.calm || random_.chance(15)) {
@@ -59,16 +59,6 @@ void site_operator::look() {
       restart_if_needed(*node);
       correct_options(*node);
     }
-}
-
-void site_operator::change_ttl() {
-  all_.site.ttl = std::chrono::ceil<std::chrono::milliseconds>(
-    draw(random_, all_.how.ttl, all_.how.longest_ttl()));
-  all_.note(0, "an operator changes the ttl to " + std::to_string(all_.site.ttl.count()) + " us");
-  const bool all_voters = random_.chance(50);
-  for (auto& node : processes_)
-    if ((all_voters && node->has_store()) || random_.chance(30))
-      node->crash("an operator changes its ttl");
 }
 
 void site_operator::give_generous_floor() {
@@ -82,16 +72,15 @@ void site_operator::correct_options(process& node) {
     return;
   auto& site = all_.site;
   const auto* cluster = node.cluster_of_store();
-  // Founders need the same ttl, and so do all nodes until a voter's store has noted level 2.
+  // Founders need the same ttl, and so do all nodes until a voter's store has noted its level.
   const bool own_ttls = has_cluster() && std::ranges::any_of(processes_, [this](const auto& voter) {
                           return voter->cluster_of_store() == &all_.clusters.current()
-                                 && voter->store().leases().level >= registry::own_ttl_level;
+                                 && voter->store().leases().level >= registry::oldest_served_level;
                         });
   // A restore may have lowered the limit below a client's ttl.
-  const bool too_long = all_.calm && !all_.how.level_1 && !node.has_store()
-                        && node.leases().ttl > std::max(site.max_ttl, all_.how.ttl);
-  if (too_long
-      || (!own_ttls && node.leases().ttl != site.ttl && (all_.how.level_1 || node.has_store()))) {
+  const bool too_long =
+    all_.calm && !node.has_store() && node.leases().ttl > std::max(site.max_ttl, all_.how.ttl);
+  if (too_long || (!own_ttls && node.leases().ttl != all_.how.ttl && node.has_store())) {
     node.keeps_usual_ttl = true;
     node.crash("an operator corrects its ttl");
   } else if (cluster != nullptr && node.votes()

@@ -36,8 +36,6 @@ private:
   void restart_if_needed(process& node);
   /// Restarts a node whose options keep it, or the cluster, from working.
   void correct_options(process& node);
-  /// With the knob level_1: chooses another ttl, and restarts some nodes or all voters with it.
-  void change_ttl();
   /// Gives a floor that is far ahead of the clock, which the next restore has to cope with.
   void give_generous_floor();
 

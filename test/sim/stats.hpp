@@ -31,6 +31,7 @@ struct stats {
   std::uint64_t restores = 0;
   std::uint64_t old_copies = 0;
   std::uint64_t stores_rejected = 0;
+  std::uint64_t old_logs = 0;
   std::uint64_t changes = 0;
   std::uint64_t drains = 0;
   std::uint64_t fences = 0;
@@ -80,7 +81,6 @@ struct stats {
   std::uint64_t feed_clears = 0;
   /// Changes of singletons whose rows are spilled.
   std::uint64_t feed_spills = 0;
-  std::uint64_t feed_refusals = 0;
 
   /// Calls `f(name, number)` for each.
   template <class Self, class F>
@@ -110,6 +110,7 @@ struct stats {
     f("restores", self.restores);
     f("old_copies", self.old_copies);
     f("stores_rejected", self.stores_rejected);
+    f("old_logs", self.old_logs);
     f("changes", self.changes);
     f("drains", self.drains);
     f("fences", self.fences);
@@ -153,7 +154,6 @@ struct stats {
     f("feed_erases", self.feed_erases);
     f("feed_clears", self.feed_clears);
     f("feed_spills", self.feed_spills);
-    f("feed_refusals", self.feed_refusals);
   }
 };
 

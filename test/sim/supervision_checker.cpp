@@ -11,7 +11,6 @@ namespace paxtor::sim {
 namespace {
 
 constexpr const char* supervision = "supervision";
-constexpr std::uint64_t soon_after_start_ms = 10'000;
 constexpr std::uint64_t shortest_quarantine_ms = 30'000;
 
 /// A node that surely can take the singleton now, or null.
@@ -40,19 +39,14 @@ auto supervision_checker::find(const registry::origin& from, const term& name, t
 }
 
 verdict supervision_checker::applied(const registry::command& command, const registry::outcome& out,
-                                     const session_model& sessions, std::uint64_t level,
-                                     bool was_reaped) {
-  // Level 2 forgets what level 1 has guessed.
-  if (level >= 2 && !std::exchange(blames_by_report_, true))
-    for (auto& [name, known] : records_)
-      known.crashes = 0;
+                                     const session_model& sessions, bool was_reaped) {
   const bool accepted =
     !out.answers.empty() && out.answers.front().what.code == registry::status::ok;
   if (const auto* step = std::get_if<registry::advance_clock>(&command))
     clock_ms_ += step->elapsed_ms;
   // A stop that comes before the registry has counted the crash prevents the quarantine.
   if (accepted)
-    on_command(command, level >= 3 && was_reaped);
+    on_command(command, was_reaped);
   // Even if it is refused, a resolve with another type clears a dormant record.
   if (const auto* use = std::get_if<registry::resolve>(&command))
     if (const auto known = records_.find(use->name);
@@ -68,7 +62,7 @@ verdict supervision_checker::applied(const registry::command& command, const reg
     accepted && failure != nullptr ? find(failure->from, failure->name, failure->grant) : nullptr;
   if (failed != nullptr)
     failed->failed_on.insert(std::exchange(failed->host, {}));
-  // The checker has not seen the start orders of level 0, but their failures count from level 1 on.
+  // The checker has not seen the start orders of an old log, but their failures count.
   else if (accepted && failure != nullptr && !records_[failure->name].grant.valid())
     records_[failure->name].failed_on.insert(failure->from.session);
 
@@ -101,11 +95,8 @@ void supervision_checker::on_command(const registry::command& command, bool stop
       }
     }
   } else if (const auto* exit = std::get_if<registry::singleton_exited>(&command)) {
-    if (auto* known = find(exit->from, exit->name, exit->grant)) {
+    if (auto* known = find(exit->from, exit->name, exit->grant))
       known->host = {};
-      if (!blames_by_report_)
-        known->crashes = 0;
-    }
   } else if (const auto* crash = std::get_if<registry::singleton_crashed>(&command)) {
     if (auto* known = find(crash->from, crash->name, crash->grant))
       known->reported = true;
@@ -135,15 +126,13 @@ void supervision_checker::on_session_end(const registry::session_closed& end,
   for (auto& [name, known] : records_) {
     const bool certified = culprit_hash == registry::culprit_hash_of(name.text());
     // B1: it may have had this host, by a start order that was held back.
-    known.blamable = known.blamable || certified || !blames_by_report_;
+    known.blamable = known.blamable || certified;
     if (known.host != end.session)
       continue;
     const bool named = known.reported || certified;
     // After an expiry the node may come back, which proves that it has survived.
-    const bool counts =
-      end.detail == crashed_by_singleton && !known.stopping
-      && (blames_by_report_ ? named : clock_ms_ < known.ordered_ms + soon_after_start_ms);
-    known.blamable = named || !blames_by_report_;
+    const bool counts = end.detail == crashed_by_singleton && !known.stopping && named;
+    known.blamable = named;
     known.crashes = counts ? known.crashes + 1 : 0;
     known.crashed_ms = clock_ms_;
     known.host = {};
@@ -162,7 +151,6 @@ verdict supervision_checker::on_start_order(session_id host, const registry::sta
   known.schema = order.state.schema;
   known.host = host;
   known.grant = order.grant;
-  known.ordered_ms = clock_ms_;
   known.reported = false;
   known.stopping = known.stopping && begins;
   if (order.spec.activate == registry::activation::always && !known.stopping)
@@ -200,7 +188,7 @@ verdict supervision_checker::after_failed_start(const term& name, const record& 
 verdict supervision_checker::looks(const registry::machine& state,
                                    const session_model& sessions) const {
   for (const auto& [name, known] : records_) {
-    // The checker has not seen the start orders of level 0.
+    // The checker has not seen the start orders of an old log.
     if (known.blamable || known.host.valid() || !known.grant.valid())
       continue;
     const auto found = state.ask(registry::query_name{name});

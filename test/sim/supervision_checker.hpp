@@ -17,19 +17,18 @@ inline constexpr const char* crashed_by_singleton = "killed by signal 6 (SIGABRT
 
 /// Judges the supervision of singletons from the log's commands and orders alone:
 /// - R5: a failed start is tried on another host, and a drain halts when a move fails.
-/// - R9: a singleton that has crashed two hosts in a row is not started for 30 s. From level 2
-///   on, a crash is what a report says, and no singleton is quarantined without one. From level 3
-///   on, a stop or an erase does not end a quarantine.
+/// - R9: a singleton that has crashed two hosts in a row is not started for 30 s. A crash is what
+///   a report says, and no singleton is quarantined without one. A stop or an erase does not end a
+///   quarantine.
 /// - R10: an always-on singleton is never forgotten, and waits only while no node can host it.
 ///
 /// Where the log does not show enough, it demands nothing.
 class supervision_checker {
 public:
-  /// REQUIRES: every command from feature level 1 on, in order. `sessions` has seen this one.
+  /// REQUIRES: every command behind an old log, in order. `sessions` has seen this one.
   /// `was_reaped`: before it, the registry had finished the end of every session (S5).
   [[nodiscard]] verdict applied(const registry::command& command, const registry::outcome& out,
-                                const session_model& sessions, std::uint64_t level,
-                                bool was_reaped = true);
+                                const session_model& sessions, bool was_reaped = true);
   /// B1: a `begin` entry gives the orders that were held back. A stop before it still holds.
   [[nodiscard]] verdict began(const registry::outcome& out) { return ordered(out, true); }
   [[nodiscard]] verdict looks(const registry::machine& state, const session_model& sessions) const;
@@ -40,8 +39,6 @@ private:
     std::uint64_t schema = 0; ///< of its saved state
     session_id host;          ///< not valid(): it has none
     token grant;
-    /// By the model's clock, which is never behind the registry's: its last start order.
-    std::uint64_t ordered_ms = 0;
     bool stopping = false;
     std::set<session_id> failed_on;
     /// The drained node that it is leaving.
@@ -70,7 +67,6 @@ private:
   /// Sessions whose drain has halted, with the names of their nodes.
   std::map<session_id, std::string> halted_;
   std::uint64_t clock_ms_ = 0;
-  bool blames_by_report_ = false;
 };
 
 } // namespace paxtor::sim

@@ -19,7 +19,6 @@ struct history {
   supervision_checker checker;
   term name = term::from_canonical("1");
   singleton_spec spec{"t", {}, {}};
-  std::uint64_t level = 1;
 
   history() {
     for (std::uint64_t id = 1; id <= 3; ++id) {
@@ -37,7 +36,7 @@ struct history {
       out.effects.emplace_back().session = session_id{host};
       out.effects.back().effects = {order};
     }
-    return checker.applied(entry, out, sessions, level).has_value();
+    return checker.applied(entry, out, sessions).has_value();
   }
 
   bool objects_to_start(std::uint64_t host, const command& entry = reap{}) {
@@ -48,11 +47,13 @@ struct history {
     return {{session_id{host}, seq{1}, seq{1}}, name, token{host}, "no"};
   }
 
-  void crash(std::uint64_t host) {
+  void crash(std::uint64_t host, bool reported = true) {
+    if (reported)
+      CHECK_FALSE(objects(singleton_crashed{failure_on(host).from, name, token{host}}));
     outcome out;
     out.events.emplace_back(session_closed{session_id{host}, node_id{host},
                                            end_reason::process_died, "n", crashed_by_singleton});
-    CHECK_FALSE(checker.applied(reap{}, out, sessions, level));
+    CHECK_FALSE(checker.applied(reap{}, out, sessions));
   }
 };
 
@@ -65,7 +66,7 @@ TEST_CASE("supervision checker: a failed start must be tried on a host that is l
   CHECK(log.objects(log.failure_on(2)));
 }
 
-TEST_CASE("supervision checker: a start that was ordered at level 0 counts as tried") {
+TEST_CASE("supervision checker: a start that was ordered in an old log counts as tried") {
   history log;
   CHECK_FALSE(log.objects_to_start(2, log.failure_on(1)));
   SUBCASE("a host is left") {
@@ -98,35 +99,26 @@ TEST_CASE("supervision checker: after two crashes a singleton must wait") {
   CHECK_FALSE(log.objects_to_start(3, advance_clock{{}, 30'000, 0}));
 }
 
-TEST_CASE("supervision checker: at level 2 a crash counts at any age, but only with a report") {
+TEST_CASE("supervision checker: a crash counts at any age, but only with a report") {
   for (const bool reported : {false, true}) {
     history log;
-    log.level = 2;
     for (std::uint64_t host = 1; host <= 2; ++host) {
       CHECK_FALSE(log.objects_to_start(host));
-      if (reported) {
-        CHECK_FALSE(log.objects(advance_clock{{}, 20'000, 0}));
-        CHECK_FALSE(
-          log.objects(singleton_crashed{log.failure_on(host).from, log.name, token{host}}));
-      }
-      log.crash(host);
+      CHECK_FALSE(log.objects(advance_clock{{}, 20'000, 0}));
+      log.crash(host, reported);
     }
     CHECK(log.objects_to_start(3) == reported);
   }
 }
 
-TEST_CASE("supervision checker: from level 3 on, a stop does not end a quarantine") {
-  for (const std::uint64_t level : {2U, 3U}) {
-    history log;
-    log.level = level;
-    for (std::uint64_t host = 1; host <= 2; ++host) {
-      CHECK_FALSE(log.objects_to_start(host));
-      CHECK_FALSE(log.objects(singleton_crashed{log.failure_on(host).from, log.name, token{host}}));
-      log.crash(host);
-    }
-    CHECK_FALSE(log.objects(control{{}, log.name, control_action::stop, {}}));
-    CHECK(log.objects_to_start(3) == (level == 3));
+TEST_CASE("supervision checker: a stop does not end a quarantine") {
+  history log;
+  for (std::uint64_t host = 1; host <= 2; ++host) {
+    CHECK_FALSE(log.objects_to_start(host));
+    log.crash(host);
   }
+  CHECK_FALSE(log.objects(control{{}, log.name, control_action::stop, {}}));
+  CHECK(log.objects_to_start(3));
 }
 
 TEST_CASE("supervision checker: an always-on singleton must not be forgotten") {

@@ -88,8 +88,8 @@ void voter_side::tick() {
   home_.later(all_.times.tick, [this] { tick(); });
 }
 
-/// Clocks of different machines differ, now and then by a year; one in sixteen tells none, as a
-/// build before there was a time. In runs that join they are right to within 100 ms, as B2 needs.
+/// Clocks of different machines differ, now and then by a year; one in sixteen tells none.
+/// In runs that join they are right to within 100 ms, as B2 needs.
 std::uint64_t voter_side::time_of_day() const {
   if (all_.how.state)
     return home_.wall_ms(!all_.how.joins); // B2 needs clocks that are right.

@@ -11,6 +11,7 @@
 #include "test/sim/describe.hpp"
 #include "test/sim/election_trial.hpp"
 #include "test/sim/load_trial.hpp"
+#include "test/sim/old_log.hpp"
 
 namespace paxtor::sim {
 
@@ -112,6 +113,13 @@ void world::give_formed_stores(generator ids) {
   all_.clusters.make_current(all_.clusters.add(any_cluster, all_.voters, nullptr));
 }
 
+void world::begin_with_old_log() {
+  write_old_log(all_, processes_, generator_of(~options_.seed).fork().fork().fork().fork());
+  for (const auto& p : processes_)
+    if (!p->ended_lives().empty())
+      guardian_.process_ended(*p);
+}
+
 void world::prepare_joining() {
   all_.site.first_start = all_.how.first_start;
   for (auto& p : processes_) {
@@ -127,6 +135,8 @@ void world::prepare_joining() {
 }
 
 void world::run() {
+  if (all_.how.old_slots != 0)
+    begin_with_old_log();
   unrest(options_.steps);
   if (!all_.judge.closed())
     calm();
@@ -160,8 +170,7 @@ void world::calm() {
     election_trial trial{all_, processes_, links_, random_.fork(), since};
     random_.chance(50) ? trial.one_link() : trial.deaf_leader();
     run_until("healed", patience(all_.how), [this] { return missing_progress(); });
-  } else if (!all_.judge.closed() && all_.how.durable
-             && (all_.how.joins || all_.how.new_build_percent != 0)) {
+  } else if (!all_.judge.closed() && all_.how.durable) {
     election_trial{all_, processes_, links_, random_.fork(), since}.quick_succession(guardian_);
     run_until("succeeded", patience(all_.how), [this] { return missing_progress(); });
   }

@@ -61,6 +61,7 @@ public:
 private:
   void build();
   void give_formed_stores(generator ids);
+  void begin_with_old_log();
   void prepare_joining();
   void unrest(std::uint64_t steps);
   void calm();

@@ -88,6 +88,7 @@ TEST_CASE("world: runs do what they are for") {
   CHECK(all.blackouts > 0);
   CHECK(all.load_trials > 2);
   CHECK(all.drains > 5);
+  CHECK(all.old_logs > 10);
   CHECK(all.entries_judged > 5000);
   CHECK(all.answers_checked > 100);
   CHECK(all.deadlocks > 5);
@@ -148,6 +149,28 @@ TEST_CASE("world: calls that wait come to an end in every way") {
   CHECK(all.waits_returned > 30);
   CHECK(all.waits_resent > 30);
   CHECK(all.hang_ups > 30);
+}
+
+TEST_CASE("world: V3: the old log of each level is raised, and the cluster then grants") {
+  install_check_handler();
+  run_options options;
+  options.steps = 4000;
+  for (std::uint64_t level = 0; level < registry::oldest_served_level; ++level) {
+    options.differs.set = {{"joins", "0"},
+                           {"durable", "1"},
+                           {"lost_disk_weight", "0"},
+                           {"old_slots", "60"},
+                           {"old_level", std::to_string(level)}};
+    stats all;
+    for (options.seed = 1; options.seed <= 5; ++options.seed) {
+      const auto result = run(options);
+      INFO("level ", level, ": ", explain(result, "paxtor-sim"));
+      CHECK(!result.found);
+      add(all, result.counts);
+    }
+    CHECK(all.old_logs == 5);
+    CHECK(all.grants > 0);
+  }
 }
 
 TEST_CASE("world: runs that join lose their stores in each way, and recover") {

@@ -20,17 +20,6 @@ void append(std::vector<T>& to, std::vector<T>&& from) {
 /// What an applier may do in one turn, when that is drawn: enough for a few commands.
 constexpr std::uint64_t little_effort = 4;
 
-/// Paxtor 0.1.0 skips the fields that it does not know.
-paxos::message without_new_fields(paxos::message message) {
-  if (auto* beat = std::get_if<paxos::heartbeat>(&message))
-    *beat = {beat->at, beat->round, beat->decided_upto};
-  else if (auto* request = std::get_if<paxos::prevote_request>(&message))
-    request->proof = {};
-  else if (auto* reply = std::get_if<paxos::prevote_reply>(&message))
-    reply->chosen = false;
-  return message;
-}
-
 } // namespace
 
 voter::voter(const paxos::recovered& state, const paxos::configuration& initial,
@@ -40,7 +29,6 @@ voter::voter(const paxos::recovered& state, const paxos::configuration& initial,
     : self_(state.self),
       now_(now),
       how_(std::move(how)),
-      old_build_(leases.founding.level == 0),
       cells_(std::move(cells)),
       acceptor_(state, bounds),
       leader_(state, initial, times, bounds, leases, random, now),
@@ -65,15 +53,15 @@ void voter::step(time_point now, const paxos::envelope& message) {
   // As the actors do with a frame that is not for them.
   if (message.to == self_ && is_foreign(self_, message.from, message.what)
       && message.to_role <= role::learner)
-    put(message.to_role, message.from,
-        old_build_ ? without_new_fields(message.what) : message.what);
+    put(message.to_role, message.from, message.what);
 }
 
 void voter::step(time_point now, const session::node_frame& frame,
                  const session::certificate_identity& certificate) {
   now_ = std::max(now_, now);
-  box_of(role::proposer).push_back(
-    [this, frame, certificate] { leader_.step(now_, frame, certificate); });
+  box_of(role::proposer).push_back([this, frame, certificate] {
+    leader_.step(now_, frame, certificate);
+  });
 }
 
 void voter::step(time_point now, node_id from, session::node_message message) {

@@ -116,8 +116,6 @@ private:
   voter_id self_;
   time_point now_;
   turns how_;
-  /// It stands for a voter of Paxtor 0.1.0.
-  bool old_build_;
   registry::cell_storage cells_;
   paxos::acceptor acceptor_;
   session::leader_side leader_;
