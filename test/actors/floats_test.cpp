@@ -107,8 +107,10 @@ caf::behavior mirror(paxtor::durable<>* self, const sample& argument) {
     [](const sample& value) { return exact_text(value); },
     [argument](caf::get_atom) { return exact_text(argument); },
     [](int index) { return all_trials().at(static_cast<std::size_t>(index)).value; },
-    [](const paxtor::once&, int index) {
-      return all_trials().at(static_cast<std::size_t>(index)).value;
+    // If a repeat ran, it would get another answer.
+    [last = std::make_shared<int>(-1)](const paxtor::once&, int index) {
+      const bool is_repeat = std::exchange(*last, index) == index;
+      return all_trials().at(static_cast<std::size_t>(is_repeat ? 0 : index)).value;
     },
     [self](caf::spawn_atom) {
       return self->spawn([](caf::event_based_actor* child) -> caf::behavior {
@@ -159,8 +161,7 @@ TEST_CASE("floats: requests, replies, kept replies and arguments have the value 
     check_trial(sent, wait<std::string>(self->request(remote, patience, sent.value)));
     check_trial(sent, wait<sample>(self->request(remote, patience, index)));
     check_trial(sent, wait<sample>(self->request(remote, patience, paxtor::once{name}, index)));
-    // The handler would answer otherwise.
-    const auto repeat = wait<sample>(self->request(remote, patience, paxtor::once{name}, 0));
+    const auto repeat = wait<sample>(self->request(remote, patience, paxtor::once{name}, index));
     if (is_caf0 || sent.refusal.empty())
       check_trial(sent, repeat);
     else
