@@ -11,13 +11,10 @@ namespace {
 
 /// One node that hosts the durable type "account".
 struct durable_world : node_world {
-  explicit durable_world(save_limits limits = {}, std::uint64_t level = 1) : node_world(0) {
+  explicit durable_world(save_limits limits = {}) : node_world(0) {
     add("n0", {"account", registry::schema_tag("account", 1)}, limits);
     join_all();
-    if (level > 0)
-      apply(registry::set_level{level, machine.epoch()});
-    REQUIRE(until([&] { return at(0).level() == level; }));
-    hosting.on_level(at(0).level());
+    apply(registry::set_level{registry::newest_level, machine.epoch()});
   }
 
   save_queue& queue() { return members[0].core.saves(); }
@@ -38,8 +35,6 @@ struct durable_world : node_world {
         queue().load(now, load->name, load->grant, load->bytes);
       else if (const auto* spawn = std::get_if<host_output::spawn>(&output))
         spawns.push_back(spawn->order);
-      else if (const auto* refused = std::get_if<host_output::start_failed>(&output))
-        start_problem = refused->reason;
     }
     return true;
   }
@@ -90,7 +85,6 @@ struct durable_world : node_world {
   host hosting{{}, {"account"}};
   std::vector<save_result> results;
   std::vector<registry::start_singleton> spawns;
-  std::string start_problem;
 };
 
 } // namespace
@@ -222,14 +216,6 @@ TEST_CASE("C2: a host loads the cell that its start order lacks") {
   cluster.hosting.on_start(order);
   REQUIRE(cluster.drive_until([&] { return cluster.spawns.size() == 2; }));
   CHECK(cluster.last_value() == "large");
-}
-
-TEST_CASE("V1: a durable singleton does not start at level 0") {
-  durable_world cluster{{}, 0};
-  cluster.resolve("alice");
-  REQUIRE(cluster.drive_until([&] { return !cluster.start_problem.empty(); }));
-  CHECK(cluster.start_problem.ends_with("then run 'paxtor members raise-level'"));
-  CHECK(cluster.spawns.empty());
 }
 
 } // namespace paxtor::session::agent_test::save_queue_test

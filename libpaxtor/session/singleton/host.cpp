@@ -64,8 +64,7 @@ void host::start_instance(singleton& hosted) {
   if (durable && hosted.first_instance.valid() && !canary("RESTART_FROM_OLD_STATE"))
     output_.emplace_back(
       host_output::load_state{order.name, order.grant, registry::max_cell_bytes});
-  // At a level without cells, the load fails with the error that says how to raise the level.
-  else if (durable && (order.bytes_to_fetch > 0 || level_ < registry::save{}.level()))
+  else if (durable && order.bytes_to_fetch > 0)
     output_.emplace_back(host_output::load_state{order.name, order.grant, order.bytes_to_fetch});
   else
     output_.emplace_back(host_output::spawn{order});
