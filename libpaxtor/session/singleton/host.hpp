@@ -124,8 +124,6 @@ public:
 
   // -- from the node's agent; orders may be repeated (R4) -----------------------------------------
   void on_start(const registry::start_singleton& order);
-  /// The cluster's feature level, as the agent has heard it. It is 0 until this is called.
-  void on_level(std::uint64_t level) { level_ = level; }
   void on_state_loaded(time_point now, const term& name, token grant, registry::cell state);
   /// Also ends a singleton that waits for its restart. `cost`: what the instance would lose in a
   /// move, for people. Unless that is empty, an offer is declined.
@@ -383,7 +381,6 @@ private:
 
   host_limits limits_;
   std::set<std::string> durable_types_;
-  std::uint64_t level_ = 0;
   std::map<std::uint64_t, singleton> all_;
   std::uint64_t last_number_ = 0;
   std::map<std::pair<term, token>, std::uint64_t> by_name_;

@@ -39,10 +39,6 @@ error_mark mark_of(const caf::error& error) {
   return has(errc::overloaded, no_room_mark) ? error_mark::no_room_for_key : error_mark::none;
 }
 
-bool is_lost_reply_text(const std::string& text) {
-  return text.starts_with(describe(lost_reply({})));
-}
-
 caf::error lost_reply(const std::string& why) {
   return make_error(errc::outcome_unknown, lost_reply_mark + why);
 }

@@ -31,9 +31,6 @@ enum class error_mark : std::uint8_t {
 
 [[nodiscard]] error_mark mark_of(const caf::error& error);
 
-/// Whether `describe` gives this for a `lost_reply`.
-[[nodiscard]] bool is_lost_reply_text(const std::string& text);
-
 /// The error for a request whose handler has run, but whose reply does not reach the caller. `why`
 /// continues the words "its reply". The code is outcome_unknown, because all others say that
 /// nothing was changed.
