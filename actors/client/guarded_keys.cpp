@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <string_view>
 
+#include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/base/text.hpp"
 
 namespace paxtor::actors {
@@ -12,10 +13,7 @@ namespace {
 
 /// It ends between two characters, because a line of JSON must be UTF-8.
 std::string_view shown_part(std::string_view key) {
-  std::size_t size = 200;
-  while (size < key.size() && (static_cast<unsigned char>(key[size]) & 0xc0U) == 0x80U)
-    --size;
-  return key.substr(0, size);
+  return whole_characters(key, 200);
 }
 
 } // namespace

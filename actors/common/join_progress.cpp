@@ -1,11 +1,11 @@
 #include "actors/common/join_progress.hpp"
 
 #include <algorithm>
-#include <cctype>
 #include <utility>
 
 #include <paxtor/error.hpp>
 
+#include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/session/join/hellos.hpp"
 #include "net/transport/tls.hpp"
@@ -27,7 +27,7 @@ std::string kind_of(std::string reason, const std::string& voter) {
   const auto name = "'" + voter + "'";
   for (auto at = reason.find(name); at != std::string::npos; at = reason.find(name, at))
     reason.erase(at, name.size());
-  std::erase_if(reason, [](unsigned char c) { return std::isdigit(c) != 0; });
+  std::erase_if(reason, is_ascii_digit);
   return reason;
 }
 

@@ -60,6 +60,7 @@ bool group_has_room(const std::string& group, std::size_t threads) {
 bool has_ample_room(std::size_t threads) {
   // The number behind the slash counts all threads of the machine, so also those of this user.
   std::ifstream load{"/proc/loadavg"};
+  load.imbue(std::locale::classic());
   std::size_t running = 0;
   if (!(load.ignore(std::numeric_limits<std::streamsize>::max(), '/') >> running)
       || running + threads > soft_limit(RLIMIT_NPROC) || soft_limit(RLIMIT_AS) != RLIM_INFINITY

@@ -1,6 +1,7 @@
 #include "actors/common/report_text.hpp"
 
 #include <algorithm>
+#include <charconv>
 #include <cstdio>
 #include <utility>
 
@@ -10,6 +11,13 @@ namespace {
 
 std::chrono::milliseconds time_since(wall_time when) {
   return std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now()) - when;
+}
+
+/// With a decimal point in every locale.
+std::string fixed_text(double number, int decimals) {
+  char text[32];
+  return {text,
+          std::to_chars(text, std::end(text), number, std::chars_format::fixed, decimals).ptr};
 }
 
 } // namespace
@@ -22,11 +30,11 @@ std::string show_duration(std::chrono::microseconds time) {
   if (us < 1e3)
     std::snprintf(text, sizeof text, "%.0f us", us);
   else if (us < 1e4)
-    std::snprintf(text, sizeof text, "%.2f ms", us / 1e3);
+    return fixed_text(us / 1e3, 2) + " ms";
   else if (us < 1e6)
     std::snprintf(text, sizeof text, "%.0f ms", us / 1e3);
   else if (us < 12e7)
-    std::snprintf(text, sizeof text, "%.1f s", us / 1e6);
+    return fixed_text(us / 1e6, 1) + " s";
   else {
     // The two largest units that say something.
     const auto seconds = static_cast<long>(us / 1e6);

@@ -1,7 +1,6 @@
 #include "actors/config/option_table.hpp"
 
 #include <algorithm>
-#include <cctype>
 #include <charconv>
 #include <cstdio>
 #include <iterator>
@@ -13,6 +12,7 @@
 #include <paxtor/error.hpp>
 
 #include "actors/config/typed_input.hpp"
+#include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/base/exact_json.hpp"
 #include "libpaxtor/base/json.hpp"
@@ -34,11 +34,8 @@ using std::chrono::milliseconds;
 /// Bytes that are not ASCII as \xHH: for terminals and programs that want UTF-8.
 std::string hex_where_needed(const std::string& text) {
   std::string result;
-  for (const unsigned char c : text) {
-    char shown[8];
-    std::snprintf(shown, sizeof(shown), c < 0x80 ? "%c" : "\\x%02x", c);
-    result += shown;
-  }
+  for (const unsigned char c : text)
+    result += c < 0x80 ? std::string(1, static_cast<char>(c)) : "\\x" + hex_text(c, 2);
   return result;
 }
 
@@ -80,8 +77,8 @@ std::string fixed_address_fault(const std::string& text) {
 }
 
 std::string host_fault(const std::string& text) {
-  const auto is_in_names = [](unsigned char c) {
-    return (c < 0x80 && std::isalnum(c) != 0) || c == '.' || c == '-' || c == '_' || c == ':';
+  const auto is_in_names = [](char c) {
+    return is_ascii_alphanumeric(c) || c == '.' || c == '-' || c == '_' || c == ':';
   };
   // One colon begins a port. An IPv6 address has more.
   if (!text.empty() && std::ranges::all_of(text, is_in_names) && std::ranges::count(text, ':') != 1)
@@ -325,9 +322,8 @@ bool take(const json& value, milliseconds& to) {
 }
 
 bool take(const json& value, bool& to) {
-  auto text = value.is_string() ? value.get<std::string>() : value.is_boolean() ? value.dump() : "";
-  for (auto& letter : text)
-    letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+  const auto typed = value.is_string() ? value.get<std::string>() : std::string{};
+  const auto text = value.is_boolean() ? value.dump() : ascii_lower(typed);
   to = text == "true" || text == "on" || text == "yes" || text == "1";
   return to || text == "false" || text == "off" || text == "no" || text == "0";
 }
@@ -426,10 +422,7 @@ std::string option::dashed() const {
 }
 
 std::string option::variable() const {
-  std::string result{"PAXTOR_"};
-  for (const unsigned char c : name)
-    result += static_cast<char>(std::toupper(c));
-  return result;
+  return "PAXTOR_" + ascii_upper(name);
 }
 
 bool option::is_flag() const {

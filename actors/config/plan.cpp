@@ -15,6 +15,7 @@
 
 #include "actors/config/data_dir.hpp"
 #include "actors/config/option_table.hpp"
+#include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/registry/level.hpp"
@@ -341,9 +342,7 @@ std::string loopback_warning(const plan& node) {
 }
 
 std::string with_random_suffix(const std::string& name) {
-  std::array<char, 10> suffix{};
-  (void)std::snprintf(suffix.data(), suffix.size(), "-%08x", std::random_device{}());
-  return name + suffix.data();
+  return name + "-" + hex_text(std::random_device{}(), 8);
 }
 
 caf::expected<plan> make_plan(const node_options& options) {

@@ -1,7 +1,6 @@
 #include "actors/config/typed_input.hpp"
 
 #include <algorithm>
-#include <cctype>
 #include <cstddef>
 #include <filesystem>
 #include <system_error>
@@ -9,6 +8,7 @@
 #include <unistd.h>
 
 #include "actors/config/option_table.hpp"
+#include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/base/text.hpp"
 
 namespace paxtor::actors {
@@ -27,7 +27,9 @@ std::vector<std::string> split_at_any(std::string_view text, std::string_view se
 
 /// Whether the text begins with a plain word and '='.
 bool begins_with_key(std::string_view text) {
-  const auto is_letter = [](unsigned char c) { return c >= 0x80 || std::isalnum(c) != 0; };
+  const auto is_letter = [](unsigned char c) {
+    return c >= 0x80 || is_ascii_alphanumeric(static_cast<char>(c));
+  };
   const auto* const end = std::ranges::find_if_not(text, [&is_letter](char c) {
     return is_letter(static_cast<unsigned char>(c)) || c == '.' || c == '-' || c == '_' || c == '/';
   });
@@ -129,9 +131,7 @@ std::vector<std::string> misspelt_variables() {
   for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {
     const std::string_view assignment{*entry};
     const std::string name{assignment.substr(0, assignment.find('='))};
-    auto upper = name;
-    for (auto& letter : upper)
-      letter = static_cast<char>(std::toupper(static_cast<unsigned char>(letter)));
+    const auto upper = ascii_upper(name);
     // `paxtor lock` sets these for its command.
     if (!upper.starts_with(variable_prefix) || name == "PAXTOR_TOKEN" || name == "PAXTOR_STATE")
       continue;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "actors/common/mistakes.hpp"
+#include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/session/durable/outgoing_message.hpp"
 #include "net/telemetry/log.hpp"
 
@@ -21,8 +22,7 @@ std::optional<trace_span> span_sink::begin(const trace_context& parent, span_kin
   auto parent_id = parent.span_id();
   auto text = parent.traceparent();
   const auto id = std::uniform_int_distribution<std::uint64_t>{1}(random);
-  text.replace(text.rfind('-') - parent_id.size(), parent_id.size(),
-               session::sixteen_hex_digits(id));
+  text.replace(text.rfind('-') - parent_id.size(), parent_id.size(), hex_text(id));
   return trace_span{
     .context = trace_context{text}, .parent_span_id = std::move(parent_id), .kind = kind};
 }

@@ -3,6 +3,8 @@
 #define OPENSSL_SUPPRESS_DEPRECATED
 #include <openssl/sha.h>
 
+#include "libpaxtor/base/characters.hpp"
+
 namespace paxtor {
 
 static_assert(digest_bytes == SHA256_DIGEST_LENGTH);
@@ -30,7 +32,7 @@ std::string sha256(std::string_view bytes) {
 std::string to_hex(std::string_view bytes) {
   std::string result;
   for (const unsigned char byte : bytes)
-    result += {hex_digits[byte >> 4], hex_digits[byte & 15]};
+    append_hex(result, byte, 2);
   return result;
 }
 

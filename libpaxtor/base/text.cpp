@@ -7,6 +7,8 @@
 #include <iterator>
 #include <numeric>
 
+#include "libpaxtor/base/characters.hpp"
+
 namespace paxtor {
 
 namespace {
@@ -82,11 +84,6 @@ std::size_t edits(std::string_view a, std::string_view b) {
   return row[b.size()];
 }
 
-/// Whether the byte continues a character of UTF-8.
-bool is_continuation(char byte) {
-  return (static_cast<unsigned char>(byte) & 0xc0) == 0x80;
-}
-
 /// The bytes of the first character of UTF-8, or 1 if the text begins with none.
 std::size_t character_size(std::string_view text) {
   const auto first = static_cast<unsigned char>(text.front());
@@ -121,10 +118,9 @@ bool is_invisible_code(char32_t code) {
          || code == 0xfeff;
 }
 
-void append_escape(std::string& text, char letter, char32_t code, int digits) {
+void append_escape(std::string& text, char letter, char32_t code, std::size_t digits) {
   text += {'\\', letter};
-  while (digits-- > 0)
-    text += "0123456789abcdef"[code >> 4 * digits & 15];
+  append_hex(text, code, digits);
 }
 
 std::string escape_unprintable(std::string_view text, bool is_json) {

@@ -1,5 +1,6 @@
 #include "libpaxtor/registry/reports.hpp"
 
+#include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/registry/instance_diagnosis.hpp"
 
@@ -34,10 +35,7 @@ namespace paxtor::registry {
 std::string brief(const std::string& key, std::size_t max_bytes) {
   if (key.size() <= max_bytes)
     return key;
-  auto end = max_bytes - 3;
-  while (end > 0 && (static_cast<unsigned char>(key[end]) & 0xc0) == 0x80)
-    --end; // not within a character
-  return key.substr(0, end) + "...";
+  return std::string{whole_characters(key, max_bytes - 3)} + "...";
 }
 
 std::string encode(const report& what) {

@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/storage/sqlite_db.hpp"
 
 namespace paxtor::storage {
@@ -22,12 +23,6 @@ namespace paxtor::storage {
 namespace {
 
 constexpr const char* prefix = "voter.note-";
-
-std::string hex(std::uint64_t number) {
-  char text[17];
-  std::snprintf(text, sizeof(text), "%016llx", static_cast<unsigned long long>(number));
-  return text;
-}
 
 [[noreturn]] void fail(const std::string& database, const std::string& path) {
   throw db_error(database + ": its marker file, " + path + ": " + std::strerror(errno)
@@ -58,7 +53,7 @@ side_note::side_note(const std::string& database)
 }
 
 std::string side_note::path_of(std::uint64_t number) const {
-  return directory_ + "/" + prefix + hex(number);
+  return directory_ + "/" + prefix + hex_text(number);
 }
 
 std::vector<std::uint64_t> side_note::all() const {
@@ -70,7 +65,7 @@ std::vector<std::uint64_t> side_note::all() const {
     std::uint64_t number = 0;
     const auto [end, bad] =
       std::from_chars(digits.data(), digits.data() + digits.size(), number, 16);
-    if (name.starts_with(prefix) && bad == std::errc{} && name == prefix + hex(number))
+    if (name.starts_with(prefix) && bad == std::errc{} && name == prefix + hex_text(number))
       result.push_back(number);
   }
   if (problem)
@@ -81,7 +76,7 @@ std::vector<std::uint64_t> side_note::all() const {
 bool side_note::next_is(std::uint64_t number) const {
   std::ifstream in{next_path()};
   std::string text;
-  return std::getline(in, text) && text == hex(number);
+  return std::getline(in, text) && text == hex_text(number);
 }
 
 std::string side_note::check(const record& said) const {
@@ -113,7 +108,7 @@ side_note::record side_note::prepare(const record& before) const {
   const int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (fd < 0)
     fail(database_, path);
-  const auto text = hex(result.number) + "\n";
+  const auto text = hex_text(result.number) + "\n";
   const auto written = ::write(fd, text.data(), text.size());
   const bool good = written == static_cast<ssize_t>(text.size()) && ::fsync(fd) == 0;
   // A short write is a full disk.

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/storage/checked_vfs.hpp"
 #include "libpaxtor/storage/file_bytes.hpp"
@@ -70,8 +71,7 @@ std::string as_unchanging(const std::string& file) {
   std::string result = "file:";
   for (const char c : as_path(file)) {
     if (c == '%' || c == '?' || c == '#') {
-      constexpr std::string_view digits = "0123456789abcdef";
-      result += {'%', digits[static_cast<unsigned char>(c) >> 4U], digits[c & 15]};
+      result += '%' + hex_text(static_cast<unsigned char>(c), 2);
     } else {
       result += c;
     }

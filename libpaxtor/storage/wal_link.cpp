@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <system_error>
 
+#include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/storage/directory_sync.hpp"
 #include "libpaxtor/storage/sqlite_db.hpp"
 
@@ -21,9 +22,7 @@ std::filesystem::path wal_directory(const std::string& database) {
 } // namespace
 
 std::string wal_link_path(const std::string& database, std::uint64_t run) {
-  char digits[17];
-  std::snprintf(digits, sizeof digits, "%016llx", static_cast<unsigned long long>(run));
-  return wal_directory(database) / (std::string{wal_link_prefix} + digits);
+  return wal_directory(database) / (std::string{wal_link_prefix} + hex_text(run));
 }
 
 void link_wal(const std::string& database, std::uint64_t run) {

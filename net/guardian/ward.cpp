@@ -99,6 +99,7 @@ std::string how_it_ended(int pidfd, std::uint64_t oom_kills_before) {
 
 std::uint64_t oom_kills() {
   std::ifstream counters{"/proc/vmstat"};
+  counters.imbue(std::locale::classic());
   std::string name;
   for (std::uint64_t value = 0; counters >> name >> value;)
     if (name == "oom_kill")

@@ -19,6 +19,7 @@ constexpr std::chrono::milliseconds longest_recheck{100};
 /// Once the node is away, its port may go to any program that calls somebody.
 void warn_of_port(std::uint16_t port) {
   std::ifstream range{"/proc/sys/net/ipv4/ip_local_port_range"};
+  range.imbue(std::locale::classic());
   unsigned first = 0;
   unsigned last = 0;
   if (range >> first >> last && port >= first && port <= last)

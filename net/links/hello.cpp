@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "net/transport/link.hpp"
@@ -125,13 +126,12 @@ std::string certificate_uri(std::string_view scheme, std::string_view cluster,
                             std::string_view name) {
   if (fits_as_host(cluster))
     return std::string{scheme}.append(cluster).append("/").append(name);
-  constexpr std::string_view digits = "0123456789ABCDEF";
   auto uri = without_slashes(scheme);
   for (const char c : cluster)
-    if (const auto byte = static_cast<unsigned char>(c); is_plain_in_uri(c))
+    if (is_plain_in_uri(c))
       uri += c;
     else
-      uri += {'%', digits[byte >> 4U], digits[byte & 0xfU]};
+      uri += '%' + ascii_upper(hex_text(static_cast<unsigned char>(c), 2));
   return uri.append("/").append(name);
 }
 

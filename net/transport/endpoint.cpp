@@ -16,9 +16,9 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <poll.h>
-#include <strings.h>
 #include <sys/socket.h>
 
+#include "libpaxtor/base/characters.hpp"
 #include "net/transport/quiet_thread.hpp"
 
 namespace paxtor::net {
@@ -69,7 +69,7 @@ bool is_in_hosts_file(const std::string& name) {
   for (std::string line; std::getline(file, line);) {
     std::istringstream words{line.substr(0, line.find('#'))};
     for (std::string word; words >> word;) {
-      if (::strcasecmp(word.c_str(), name.c_str()) == 0)
+      if (ascii_lower(word) == ascii_lower(name))
         return true;
     }
   }

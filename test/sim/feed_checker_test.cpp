@@ -7,6 +7,7 @@
 
 #include <doctest/doctest.h>
 
+#include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/session/durable/outgoing_message.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
@@ -77,7 +78,7 @@ TEST_CASE_FIXTURE(history, "feed checker: a current reader has the state of that
   CHECK(gets({value_at(20)}, 20) == "current feed");
   CHECK(gets({{change_kind::clear, key, "t", "", 20, 0, "m"}}, 20).empty());
   CHECK(gets({value_at(30)}, 30) == "current feed");
-  CHECK(gets({{change_kind::message, key, "t", "", 30, 0, "", session::sixteen_hex_digits(1),
+  CHECK(gets({{change_kind::message, key, "t", "", 30, 0, "", paxtor::hex_text(1),
                R"({"error":null,"id":"","job":"work","queued_ms":0,"to":null,"types":null})"}},
              30)
           .empty());

@@ -12,6 +12,7 @@
 #include <nlohmann/json.hpp>
 
 #include "libpaxtor/base/cbor.hpp"
+#include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/registry/cells/recent_erasures.hpp"
 #include "libpaxtor/registry/cells/recent_saves.hpp"
 #include "libpaxtor/registry/cells/spilled_parts.hpp"
@@ -89,9 +90,9 @@ struct writer : recorded_log {
     else
       rows_of(name).erase(row);
     if (answered == false)
-      truth_of(name).messages.insert(node_side::sixteen_hex_digits(number));
+      truth_of(name).messages.insert(paxtor::hex_text(number));
     else
-      truth_of(name).messages.erase(node_side::sixteen_hex_digits(number));
+      truth_of(name).messages.erase(paxtor::hex_text(number));
   }
 
   void save_state(const std::string& name, const std::string& type = "job", bool replace = false,

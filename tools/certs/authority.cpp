@@ -1,7 +1,6 @@
 #include "tools/certs/authority.hpp"
 
 #include <algorithm>
-#include <cctype>
 #include <cerrno>
 #include <cstdlib>
 #include <random>
@@ -14,6 +13,7 @@
 #include <unistd.h>
 
 #include "actors/config/option_table.hpp"
+#include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/storage/directory_sync.hpp"
 #include "net/links/hello.hpp"
@@ -79,9 +79,10 @@ net::pem_content read_own(const std::string& label, const fs::path& path, net::p
 }
 
 void check_holder_name(const std::string& name) {
-  const auto is_alphanumeric = [](unsigned char c) { return c < 0x80 && std::isalnum(c) != 0; };
-  const auto fits = [&](char c) { return is_alphanumeric(c) || c == '.' || c == '-' || c == '_'; };
-  if (name.empty() || name.size() > max_holder_name_bytes || !is_alphanumeric(name.front())
+  const auto fits = [&](char c) {
+    return is_ascii_alphanumeric(c) || c == '.' || c == '-' || c == '_';
+  };
+  if (name.empty() || name.size() > max_holder_name_bytes || !is_ascii_alphanumeric(name.front())
       || !std::ranges::all_of(name, fits))
     throw failure{"'" + name + "' cannot name a certificate: use up to "
                     + std::to_string(max_holder_name_bytes)

@@ -1,11 +1,12 @@
 #include "tools/cli/literal_words.hpp"
 
 #include <algorithm>
-#include <cctype>
 #include <functional>
 #include <utility>
 
 #include <CLI/CLI.hpp>
+
+#include "libpaxtor/base/characters.hpp"
 
 namespace paxtor::tools {
 
@@ -17,7 +18,7 @@ void mask_word(std::string& word) {
   const auto start = equals == std::string::npos ? 0 : equals + 1;
   // A dash at the very beginning makes an option.
   if (start < word.size() && !(start == 0 && word[start] == '-')
-      && std::isalnum(static_cast<unsigned char>(word[start])) == 0)
+      && !is_ascii_alphanumeric(word[start]))
     word.insert(start, 1, '\0');
 }
 

@@ -1,7 +1,6 @@
 #include "tools/cli/settings.hpp"
 
 #include <algorithm>
-#include <cctype>
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
@@ -12,6 +11,7 @@
 #include <CLI/CLI.hpp>
 
 #include "actors/config/typed_input.hpp"
+#include "libpaxtor/base/characters.hpp"
 #include "tools/cli/config_file.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/text.hpp"
@@ -141,12 +141,11 @@ std::string unique_name(const std::string& tool) {
   gethostname(host, sizeof host - 1);
   // A name is part of NAME=HOST:PORT,.. and of lines: what a host may be called is not always fit.
   for (char* c = host; *c != '\0'; ++c) {
-    if (std::isalnum(static_cast<unsigned char>(*c)) == 0 && *c != '.' && *c != '-')
+    if (!is_ascii_alphanumeric(*c) && *c != '.' && *c != '-')
       *c = '-';
   }
-  char tail[8];
   // It begins with a letter, so that the dashboard does not take it for a program's process id.
-  std::snprintf(tail, sizeof tail, "%06x", 0xa00000 + std::random_device{}() % 0x600000);
+  const auto tail = hex_text(0xa00000 + std::random_device{}() % 0x600000, 6);
   return tool + "-" + host + "-" + std::to_string(getpid()) + "-" + tail;
 }
 

@@ -9,6 +9,8 @@
 
 #include <unistd.h>
 
+#include "libpaxtor/base/characters.hpp"
+
 namespace paxtor::tools {
 
 std::size_t columns(std::string_view text) {
@@ -17,7 +19,7 @@ std::size_t columns(std::string_view text) {
     if (text[i] == '\033') {
       while (i < text.size() && text[i] != 'm')
         ++i;
-    } else if ((static_cast<unsigned char>(text[i]) & 0xC0) != 0x80) {
+    } else if (!is_continuation(text[i])) {
       ++count;
     }
   }

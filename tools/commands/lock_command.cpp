@@ -1,7 +1,6 @@
 /// `paxtor lock`: runs a command while it holds one lock or several.
 
 #include <algorithm>
-#include <cctype>
 #include <csignal>
 #include <cstdlib>
 #include <future>
@@ -17,6 +16,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "net/caf/runtime/exit_note.hpp"
 #include "net/telemetry/log.hpp"
@@ -378,7 +378,7 @@ int run_lock(const lock_args& args, const command_line& line) {
 std::vector<std::string> other_words(const CLI::App& sub) {
   auto words = remaining_words(sub);
   if (std::any_of(words.begin(), words.end(), [](const std::string& word) {
-        return word.starts_with('-') && (word.size() < 2 || std::isdigit(word[1]) == 0);
+        return word.starts_with('-') && (word.size() < 2 || !is_ascii_digit(word[1]));
       }))
     throw CLI::ExtrasError(sub.get_name(), words);
   return words;

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "libpaxtor/base/cbor.hpp"
+#include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/term.hpp"
@@ -199,11 +200,7 @@ void compare_parts(std::vector<difference_item>& items, const compared_parts& be
 /// A long text is cut to a piece that has the byte at `focus`.
 std::string excerpt_of(std::string_view text, std::size_t focus = 0) {
   constexpr std::size_t max_bytes = 100;
-  const auto character_at = [text](std::size_t at) {
-    while (at > 0 && at < text.size() && (static_cast<unsigned char>(text[at]) & 0xC0U) == 0x80U)
-      --at;
-    return at;
-  };
+  const auto character_at = [text](std::size_t at) { return whole_characters(text, at).size(); };
   const auto from = focus < max_bytes * 3 / 4 ? 0 : character_at(focus - (max_bytes / 4));
   const auto to = character_at(std::min(text.size(), from + max_bytes));
   return (from > 0 ? "..." : "") + printable(text.substr(from, to - from))

@@ -393,6 +393,7 @@ void add_disk(page& to, const net::metrics& from) {
           static_cast<double>(from.disk.waited.value()) / ns_per_second);
   // Of the whole process, by the kernel.
   std::ifstream io{"/proc/self/io"};
+  io.imbue(std::locale::classic());
   std::string what;
   for (std::uint64_t bytes = 0; io >> what >> bytes;)
     if (what == "write_bytes:")

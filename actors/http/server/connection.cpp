@@ -8,10 +8,10 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <poll.h>
-#include <strings.h>
 #include <sys/socket.h>
 
 #include "actors/http/server/call_route.hpp"
+#include "libpaxtor/base/characters.hpp"
 #include "net/telemetry/log.hpp"
 #include "net/transport/endpoint.hpp"
 
@@ -297,7 +297,7 @@ bool connection::find_place() {
 
 bool connection::is_ours(const std::string& host) const {
   const auto is_named = [&host](const std::string& name) {
-    return ::strcasecmp(name.c_str(), (name.ends_with('.') ? host + "." : host).c_str()) == 0;
+    return ascii_lower(name) == ascii_lower(name.ends_with('.') ? host + "." : host);
   };
   // A browser always names a host, so a request without one is no case of DNS rebinding.
   return host.empty() || std::ranges::any_of(shared_.other_hosts, is_named)

@@ -1,25 +1,18 @@
 #include "actors/http/server/request_head.hpp"
 
 #include <algorithm>
-#include <cctype>
 #include <charconv>
 #include <map>
 #include <optional>
 #include <utility>
 
 #include "actors/durable/json_request.hpp"
+#include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/base/text.hpp"
 
 namespace paxtor::http {
 
 namespace {
-
-std::string in_small_letters(std::string_view text) {
-  std::string result{text};
-  std::transform(result.begin(), result.end(), result.begin(),
-                 [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-  return result;
-}
 
 request_head refused(int status, std::string problem) {
   return {{}, {}, status, std::move(problem)};
@@ -29,7 +22,7 @@ request_head refused(int status, std::string problem) {
 bool prefers_events(std::string_view accept) {
   bool is_preferred = false;
   double highest = 0;
-  for (const auto& member : split(in_small_letters(accept), ',')) {
+  for (const auto& member : split(ascii_lower(accept), ',')) {
     const auto words = split(member, ';');
     double weight = 1;
     for (const auto& word : words)
@@ -46,14 +39,14 @@ bool prefers_events(std::string_view accept) {
 /// "[::1]:80", "localhost:80", "localhost", "localhost.".
 std::string host_of(std::string_view value) {
   if (value.starts_with('['))
-    return in_small_letters(value.substr(1, value.find(']') - 1));
+    return ascii_lower(value.substr(1, value.find(']') - 1));
   value = value.substr(0, value.find(':'));
-  return in_small_letters(value.substr(0, value.size() - (value.ends_with('.') ? 1 : 0)));
+  return ascii_lower(value.substr(0, value.size() - (value.ends_with('.') ? 1 : 0)));
 }
 
 /// Cuts "http://HOST:PORT" off a target in absolute form (RFC 9112, 3.2.2), and returns HOST:PORT.
 std::optional<std::string_view> take_authority(std::string_view& target) {
-  const auto scheme = in_small_letters(target.substr(0, target.find('/')));
+  const auto scheme = ascii_lower(target.substr(0, target.find('/')));
   if ((scheme != "http:" && scheme != "https:") || !target.substr(scheme.size()).starts_with("//"))
     return std::nullopt;
   target.remove_prefix(scheme.size() + 2);
@@ -121,13 +114,13 @@ request_head read_call_headers(request_head head, const header_map& headers,
   // A browser names the page's origin in every POST. Another port is another origin.
   if (auto origin = header("origin"); headers.contains("origin")) {
     const auto from = take_authority(origin);
-    if (!from || from->empty() || in_small_letters(*from) != in_small_letters(authority))
+    if (!from || from->empty() || ascii_lower(*from) != ascii_lower(authority))
       return refused(403, "a web page of another origin may not make calls; a proxy that serves "
                           "the page must pass the Host header on unchanged");
   }
   // A page cannot send this type to another origin without a preflight request, which fails here.
   auto type = header("content-type");
-  if (in_small_letters(trimmed(take_until(type, ";"))) != "application/json")
+  if (ascii_lower(trimmed(take_until(type, ";"))) != "application/json")
     return refused(415, "a call needs the header 'Content-Type: application/json'");
   if (headers.contains("transfer-encoding")) {
     // RFC 9112, 6.1 and 6.3: a proxy could see another end of the body than this node.
@@ -135,7 +128,7 @@ request_head read_call_headers(request_head head, const header_map& headers,
       return refused(400, "the request has 'Content-Length' and 'Transfer-Encoding': send one");
     if (is_http_1_0)
       return refused(400, "HTTP/1.0 has no 'Transfer-Encoding': use HTTP/1.1, or 'Content-Length'");
-    const auto codings = in_small_letters(header("transfer-encoding"));
+    const auto codings = ascii_lower(header("transfer-encoding"));
     if (codings != "chunked") {
       const auto list = split(codings, ',');
       const bool has_known_end =
@@ -154,7 +147,7 @@ request_head read_call_headers(request_head head, const header_map& headers,
         || head.body_bytes > actors::max_json_bytes)
       return refused(413, describe_long_body());
   }
-  const auto content_coding = in_small_letters(header("content-encoding"));
+  const auto content_coding = ascii_lower(header("content-encoding"));
   head.has_content_encoding = !content_coding.empty() && content_coding != "identity";
   head.parsed.idempotency_key = header("idempotency-key");
   // As from an unset variable. The caller believes that a repeat is safe.
@@ -164,10 +157,10 @@ request_head read_call_headers(request_head head, const header_map& headers,
   if (headers.count("traceparent") == 1)
     head.parsed.traceparent = header("traceparent");
   // A client of HTTP/1.0 would take "100 Continue" for the answer.
-  head.expects_continue = !is_http_1_0 && in_small_letters(header("expect")) == "100-continue";
+  head.expects_continue = !is_http_1_0 && ascii_lower(header("expect")) == "100-continue";
   head.keeps_alive = !is_http_1_0;
   for (auto [line, end] = headers.equal_range("connection"); line != end; ++line)
-    for (const auto& option : split(in_small_letters(line->second), ','))
+    for (const auto& option : split(ascii_lower(line->second), ','))
       head.keeps_alive = head.keeps_alive && option != "close";
   return head;
 }
@@ -269,7 +262,7 @@ std::string header_name(std::string_view line) {
   const auto name = line.substr(0, line.find(':'));
   if (name.size() == line.size() || trimmed(name) != name || has_control(line))
     return {};
-  return in_small_letters(name);
+  return ascii_lower(name);
 }
 
 std::string describe_long_body() {

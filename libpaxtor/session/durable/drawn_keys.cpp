@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <iterator>
 
+#include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/registry/sessions.hpp"
 
@@ -47,16 +48,12 @@ std::uint64_t target_of(const term& singleton) {
 std::string write_drawn(const drawn_text& fields) {
   std::string text;
   text.reserve(drawn_text_size);
-  const auto append = [&text](std::uint64_t value, std::size_t digits) {
-    while (digits-- > 0)
-      text += std::string_view{"0123456789abcdef"}[(value >> (4 * digits)) & 15U];
-  };
   text += '~';
-  append(fields.caller, caller_digits);
-  append(fields.target, target_digits);
-  append(fields.number, number_digits);
+  append_hex(text, fields.caller, caller_digits);
+  append_hex(text, fields.target, target_digits);
+  append_hex(text, fields.number, number_digits);
   text += fields.is_hint ? '<' : '>';
-  append(fields.bound, number_digits);
+  append_hex(text, fields.bound, number_digits);
   return text;
 }
 

@@ -6,12 +6,13 @@
 #include <charconv>
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/base/characters.hpp"
 
 namespace paxtor::session {
 
 std::pair<std::string, blob> outbox::make_row(outgoing_message message) {
   ++last_number_;
-  message.id = sixteen_hex_digits(nonce_) + '-' + std::to_string(last_number_);
+  message.id = hex_text(nonce_) + '-' + std::to_string(last_number_);
   return {name_of_message(last_number_), content_of_message(message)};
 }
 

@@ -1,17 +1,11 @@
 #include "libpaxtor/session/durable/outgoing_message.hpp"
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/registry/commands.hpp"
 
 namespace paxtor::session {
-
-std::string sixteen_hex_digits(std::uint64_t number) {
-  std::string digits(16, '0');
-  for (auto next = digits.rbegin(); number != 0; number >>= 4U)
-    *next++ = "0123456789abcdef"[number & 15U];
-  return digits;
-}
 
 outgoing_message as_withdrawn(outgoing_message message, withdrawal why) {
   message.body = {};
@@ -48,7 +42,7 @@ blob spec_with_labels_of(const outgoing_message& message, const outgoing_message
 }
 
 std::string name_of_message(std::uint64_t number) {
-  return std::string{outbox_prefix} + sixteen_hex_digits(number);
+  return std::string{outbox_prefix} + hex_text(number);
 }
 
 blob content_of_message(const outgoing_message& message) {

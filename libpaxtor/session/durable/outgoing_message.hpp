@@ -87,7 +87,4 @@ struct outgoing_message {
 /// Marks the messages among the parts that an import is about to write.
 void mark_as_imported(registry::cell_parts& parts);
 
-/// Texts of one length are in the order of their numbers.
-[[nodiscard]] std::string sixteen_hex_digits(std::uint64_t number);
-
 } // namespace paxtor::session
