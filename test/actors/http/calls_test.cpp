@@ -1,8 +1,11 @@
 // Calls of durable singletons with JSON, from the bytes of a POST to the handler and back.
 
 #include <atomic>
+#include <clocale>
+#include <cstdlib>
 #include <future>
 #include <memory>
+#include <set>
 #include <stdexcept>
 #include <string>
 #include <thread>
@@ -12,8 +15,10 @@
 #include <paxtor/durable.hpp>
 #include <paxtor/testing.hpp>
 
+#include "actors/config/option_table.hpp"
 #include "actors/durable/json_request.hpp"
 #include "test/actors/http/web.hpp"
+#include "test/support/scratch_folder.hpp"
 
 namespace http_calls_test {
 
@@ -111,6 +116,29 @@ void check_error(const answer& got, int status, const std::string& outcome,
 }
 
 } // namespace
+
+TEST_CASE("http calls: in a Turkish locale, variables and idempotency keys still count") {
+  const paxtor::test::scratch_folder locales;
+  const auto command = "localedef -i tr_TR -f UTF-8 '" + (locales.path / "turkish").string() + "'";
+  // NOLINTNEXTLINE(bugprone-command-processor, cert-env33-c)
+  if (std::system(command.c_str()) != 0) {
+    MESSAGE("skipped: localedef cannot make a Turkish locale");
+    return;
+  }
+  ::setenv("LOCPATH", locales.path.c_str(), 1);
+  REQUIRE(std::setlocale(LC_ALL, "turkish") != nullptr);
+  {
+    const purses nodes;
+    for (int attempt = 0; attempt < 3; ++attempt)
+      CHECK(nodes.post("purse/ann/pay", R"({"cents":5})", "order").json()["reply"] == 5);
+    CHECK(nodes.balance() == 5);
+  }
+  std::set<std::string> variables;
+  for (const auto& option : paxtor::actors::all_options())
+    variables.insert(option.variable());
+  CHECK(variables.contains("PAXTOR_LISTEN"));
+  CHECK(std::setlocale(LC_ALL, "C") != nullptr);
+}
 
 TEST_CASE_FIXTURE(purses, "http calls: a type with saved state but no host is unavailable") {
   REQUIRE(post("purse/ann/pay", R"({"cents":5})").status == 200);

@@ -176,6 +176,8 @@ put net/links/bad.hpp '// no guard'
 fails_with 'net/links/bad.hpp:1: once:'
 put net/links/bad.cpp '// TO''DO: later'
 fails_with 'net/links/bad.cpp:1: marker:'
+put net/links/bad.cpp 'int a = std::tolower(b);'
+fails_with 'net/links/bad.cpp:1: locale:'
 put net/links/bad.cpp 'int a; '
 fails_with 'net/links/bad.cpp:1: space:'
 
