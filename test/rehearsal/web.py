@@ -63,7 +63,7 @@ class Pool:
             connection.close()
             time.sleep(PROBE_SECONDS)
 
-    def _connect(self, must_wait: bool) -> tuple[Server, HTTPConnection]:
+    def _connect(self) -> tuple[Server, HTTPConnection]:
         """Nothing is sent yet, so a closed or refused connection is no failure."""
         while True:
             with self._lock:
@@ -99,7 +99,7 @@ class Pool:
         return response.status, answer
 
     def _attempt(self, key: str, name: str) -> bool:
-        server, connection = self._connect(must_wait=False)
+        server, connection = self._connect()
         status, answer = self._post(server, connection, f"account/{key}/pay?timeout=60s", name)
         if status == 200:
             self._write("answered", name, "" if answer == {"outcome": "done", "reply": name} else "another reply")
@@ -126,7 +126,7 @@ class Pool:
         """It trusts status 412. But once an attempt may have taken a task, it keeps its key until it has an answer."""
         may_have_taken = False
         while True:
-            server, connection = self._connect(must_wait=True)
+            server, connection = self._connect()
             began = time.monotonic()
             status, answer = self._post(server, connection, f"queue/queue/take?timeout={seconds}s", name)
             match status, answer:
