@@ -35,7 +35,6 @@
 #include "tools/state/backup/page_spool.hpp"
 #include "tools/state/backup/restore_target.hpp"
 #include "tools/state/backup/state_download.hpp"
-#include "tools/state/temporary_directory.hpp"
 
 namespace paxtor::tools {
 
@@ -123,7 +122,7 @@ checked_backup fetch_backup(std::unique_ptr<client> node, std::chrono::milliseco
   std::optional<page_spool> spool;
   const auto on_page = [&](const registry::cell_page& page, bool chases_writes) {
     check.add_page(page);
-    if (!spool && chases_writes && to_pipe && temporary_directory())
+    if (!spool && chases_writes && to_pipe)
       spool.emplace();
     if (spool)
       spool->add(page);

@@ -638,7 +638,7 @@ void add_state_writers(CLI::App& group, command_line& line) {
 state or an owner, or the quota has no room. If the export was edited, --overwrite refuses to
 replace a state that has changed since. No imported alarm or message starts a singleton before
 all states are saved. Finish an import that was interrupted by running it again.
-A large import needs about as much room in TMPDIR (or /var/tmp or /tmp) as the file has.
+A large import needs about as much room in TMPDIR (or /tmp) as the file has.
 
 Example:
   paxtor state export --key bob --from old.snap | paxtor state import - --overwrite --restart)");

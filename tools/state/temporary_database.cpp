@@ -8,15 +8,11 @@
 namespace paxtor::tools {
 
 void begin_temporary_database(storage::connection& db, int cache_kib) {
-  if (const auto directory = temporary_directory()) {
-    // A pragma takes no parameters. This one holds for the whole process.
-    std::string quoted;
-    for (const char letter : *directory)
-      quoted.append(letter == '\'' ? 2 : 1, letter);
-    db.execute("PRAGMA temp_store_directory='" + quoted + "'; PRAGMA temp_store=FILE");
-  } else {
-    db.execute("PRAGMA temp_store=MEMORY");
-  }
+  // A pragma takes no parameters. This one holds for the whole process.
+  std::string quoted;
+  for (const char letter : temporary_directory())
+    quoted.append(letter == '\'' ? 2 : 1, letter);
+  db.execute("PRAGMA temp_store_directory='" + quoted + "'; PRAGMA temp_store=FILE");
   db.execute("PRAGMA temp.cache_size=-" + std::to_string(cache_kib));
   // The transaction never ends, so pages are written only when the cache is full.
   db.execute("PRAGMA temp.journal_mode=OFF; BEGIN");

@@ -8,8 +8,7 @@
 
 namespace paxtor::tools {
 
-/// Prepares `db` for `CREATE TEMP TABLE`. Without a temporary directory, the tables stay in memory.
-/// Throws db_error.
+/// Prepares `db` for `CREATE TEMP TABLE`. Throws db_error, or as `temporary_directory`.
 void begin_temporary_database(storage::connection& db, int cache_kib);
 
 /// Throws the `failure` for a disk that refuses. `purpose` completes "a directory with room for".

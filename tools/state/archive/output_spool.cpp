@@ -6,6 +6,7 @@
 #include <climits>
 #include <cstdint>
 #include <cstdlib>
+#include <filesystem>
 #include <iostream>
 #include <streambuf>
 #include <string>
@@ -19,17 +20,16 @@
 
 #include "net/transport/channel.hpp"
 #include "tools/cli/exit_status.hpp"
-#include "tools/state/temporary_directory.hpp"
 
 namespace paxtor::tools {
 
 namespace {
 
 net::channel nameless_output_file() {
-  const auto directory = temporary_directory();
-  if (!directory)
+  std::error_code problem;
+  std::string path = std::filesystem::temp_directory_path(problem) / "paxtor-output-XXXXXX";
+  if (problem)
     return {};
-  auto path = *directory + "/paxtor-output-XXXXXX";
   net::channel file{::mkostemp(path.data(), O_CLOEXEC)};
   if (file.fd() >= 0)
     ::unlink(path.c_str());

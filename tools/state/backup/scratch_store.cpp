@@ -15,9 +15,8 @@ namespace paxtor::tools {
 
 std::shared_ptr<registry::cell_store> make_scratch_store() {
   const deferred_signals until_nameless;
-  const auto parent = temporary_directory();
-  auto path = parent.value_or("") + "/paxtor-backup-XXXXXX";
-  if (!parent || ::mkdtemp(path.data()) == nullptr)
+  auto path = temporary_directory() + "/paxtor-backup-XXXXXX";
+  if (::mkdtemp(path.data()) == nullptr)
     throw failure{"cannot make a temporary directory: set TMPDIR", exit_unavailable};
   const auto remove_directory = [](const std::string* made) {
     std::error_code ignored;
