@@ -98,8 +98,6 @@ caf::expected<std::shared_ptr<node>> node::join(caf::actor_system& sys, const pl
   std::vector<std::string> voters;
   for (const auto& one : what.voters)
     voters.push_back(one.name);
-  if (!what.keeps_log())
-    result->progress_->require_ttl_of(voters);
   if (what.may_change_name)
     result->progress_->yield_name();
   // A node that was never used has nothing that its guardian could free.
