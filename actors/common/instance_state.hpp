@@ -106,9 +106,6 @@ struct durable_start {
   std::chrono::milliseconds reply_patience{};
   /// Whatever durable_options::verify_saves says.
   bool verifies_saves = false;
-  /// The cluster's feature level, as far as the host has heard.
-  std::shared_ptr<std::atomic<std::uint64_t>> level =
-    std::make_shared<std::atomic<std::uint64_t>>();
   std::shared_ptr<const message_post> post{};
   std::shared_ptr<report_budget> reports = std::make_shared<report_budget>();
   std::shared_ptr<const type_meters> meters{};

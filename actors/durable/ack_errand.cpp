@@ -44,7 +44,7 @@ result<session::delivery_reply> reply_of_delivery(const caf::message& values) {
     return reply;
   if (const auto error = error_in_reply(values); error && error != caf::sec::unexpected_message)
     return problem{describe(error)};
-  return problem{"the receiver is no durable singleton, or its host is older than Paxtor 0.3.0"};
+  return problem{"the receiver is no durable singleton"};
 }
 
 actors::message_post::reply_handler ack_errand::then(step next) {
@@ -105,10 +105,6 @@ void ack_errand::on_saved(const caf::message& reply) {
   const auto code = code_of(error_in_reply(reply));
   if (code == errc::busy || code == errc::conflict)
     return task_.done(acks_are_pending());
-  // A delivery would start the receiver, so the acks wait for an upgrade or for its next start.
-  if (code == errc::forbidden)
-    return task_.done(problem{"its receiver cannot be told to forget it: with require_operator, "
-                              "that needs a leader of Paxtor 0.5.0, so upgrade the voters"});
   task_.done(problem_of_reply(reply));
 }
 

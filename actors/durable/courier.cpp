@@ -14,10 +14,10 @@
 #include "actors/durable/job_pool.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/paxos/visit.hpp"
-#include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
 #include "net/caf/bytes/arguments.hpp"
+#include "net/caf/bytes/message_layout.hpp"
 #include "net/caf/bytes/user_content.hpp"
 #include "net/caf/runtime/error_marks.hpp"
 
@@ -112,11 +112,21 @@ result<blob> courier::pack(const caf::message& values) const {
   return bytes;
 }
 
+result<blob> courier::pack_verified(const caf::message& values) const {
+  auto bytes = pack(values);
+  // CAF reads its own types whatever their values are.
+  if (!bytes || !core_->verifies_saves() || !net::has_user_type(values))
+    return bytes;
+  caf::message read;
+  if (const auto error = net::unpack_arguments(self_->system(), *bytes, read))
+    return problem{"it could not be read back: " + describe(error)};
+  return bytes;
+}
+
 // -- what handlers call ---------------------------------------------------------------------------
 
 void courier::on_answer(const std::string& name, answer_handlers handlers) {
   require({session::check_short_name(name)});
-  core_->turns().use_rows();
   answer_handlers_[name] = std::make_shared<answer_handlers>(std::move(handlers));
 }
 
@@ -135,7 +145,7 @@ void courier::queue(session::outgoing_message message, const answer_to* answer,
         std::min(core_->now_ms() + static_cast<std::uint64_t>(answer->timeout->count()),
                  registry::latest_alarm_ms);
   }
-  const auto packed = pack(body);
+  const auto packed = pack_verified(body);
   if (!packed)
     require({"the message cannot be saved: " + packed.why()});
   message.body = *packed;
@@ -364,7 +374,9 @@ auto courier::run_message(const session::delivery::message& message)
       core_->count_failure("the durable message (" + net::names_of(self_->system(), values)
                            + "), id " + message.id
                            + ", was refused: " + describe(answer.get_as<caf::error>(0)));
-    return session::message_answer{pack(answer), answer.match_elements<caf::error>()};
+    const bool is_read = message.answer != session::answer_use::unwanted;
+    return session::message_answer{is_read ? pack_verified(answer) : pack(answer),
+                                   answer.match_elements<caf::error>()};
   } catch (...) {
     return core_->caught("(" + net::names_of(self_->system(), values) + ")");
   }
@@ -405,7 +417,7 @@ void courier::report_drop(const session::outgoing_message& message, const char* 
 void courier::report(const std::string& text, bool is_refusal) const {
   using registry::record_order;
   const auto left_out = reports_->take(core_->now_ms());
-  if (!left_out || !core_->has_level(registry::message_orders_level))
+  if (!left_out)
     return;
   auto order = std::string{record_order::report_prefix} + text;
   if (*left_out != 0)

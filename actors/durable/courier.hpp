@@ -73,6 +73,8 @@ public:
   bool keep_needed_results();
   /// The bytes in which a message or an answer is saved. ERRORS: its size, or one of its types.
   [[nodiscard]] result<blob> pack(const caf::message& values) const;
+  /// The same for bytes that a handler must get. ERRORS: also if they could not be read again.
+  [[nodiscard]] result<blob> pack_verified(const caf::message& values) const;
   /// Drops all that may hold handles.
   void on_exit();
 

@@ -190,8 +190,8 @@ struct durable_core::json_call {
   const durable_call* offer;
   caf::expected<caf::message> message;
   session::incoming_call incoming;
-  /// The client's, as it was sent: a handler may pass it on, and one of 0.3.0 has done so in that
-  /// spelling.
+  /// The client's, as it was sent: a handler may pass it on, and must do so in the same
+  /// spelling at each repeat.
   once key;
   trace_context trace;
 };
@@ -205,7 +205,7 @@ void durable_core::on_json_call(net::handler_call& call) {
   const auto& sent_key = call.message.get_as<std::string>(3);
   const auto known = setup_.options->calls.find(name);
   const auto* offer = known != setup_.options->calls.end() ? &known->second : nullptr;
-  // The calling node checks this too, unless it is of 0.3.0, or has not heard of the prefix yet.
+  // The calling node checks this too, unless it has not heard of the prefix yet.
   const auto& prefix = setup_.options->call_key_prefix;
   const bool is_foreign = !actors::has_key_prefix(instance_->key(), prefix);
   // Nothing is saved, so the key is free again when this instance has gone.
@@ -300,11 +300,10 @@ auto durable_core::run_json_call(const json_call& call) -> std::optional<call_an
       [&](const turn_failure& failure) {
         if (failure.what == turn_failure::kind::refusal)
           return json_of_reply(sys, *call.offer, caf::make_message(error_of(failure)));
-        // Clients of other types have always got status 500 at a limit.
         return json_reply(json_reply_kind::not_handled,
                           call_title{call.name, mistakes_.type}.text()
                             + " has failed, and nothing has changed: " + failure.why,
-                          setup_.options->transactional ? failure.code : errc::none);
+                          failure.code);
       },
       [](call_result::instance_ends) {
         return caf::make_message(make_error(errc::outcome_unknown));

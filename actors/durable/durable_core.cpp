@@ -62,7 +62,6 @@ session::durable_instance instance_of(const instance_state& state, const durable
              options.schema, options.write_schema.value_or(options.schema), start.state),
            .remember_ms = static_cast<std::uint64_t>(options.remember.count()),
            .transactional = options.transactional,
-           .refuses_reused_keys = options.refuse_reused_keys,
            .nonce = std::uniform_int_distribution<std::uint64_t>{1}(random),
            .messages = outbox_limits_of(options)},
           start.refusals->find(name)};
@@ -80,7 +79,6 @@ durable_core::durable_core(durable_actor& self, durable_setup setup,
       agent_(caf::actor_cast<caf::actor>(start.agent)),
       clock_(start.clock),
       refusals_(start.refusals),
-      level_(start.level),
       reply_patience_(start.reply_patience),
       verifies_saves_(start.verifies_saves || setup_.options->verify_saves),
       mistakes_{net::logger{start.node}, instance_->key(), start.type},
@@ -273,7 +271,7 @@ void durable_core::break_promises(const caf::error& why) {
 // -- between handlers -----------------------------------------------------------------------------
 
 session::clock_reading durable_core::read_clocks() {
-  return {now_ms(), instance_->cluster_ms(), *level_};
+  return {now_ms(), instance_->cluster_ms()};
 }
 
 bool durable_core::awaits_responses() {

@@ -3,7 +3,6 @@
 /// \file
 /// The inside of a `durable<T>`.
 
-#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <exception>
@@ -86,6 +85,7 @@ public:
 
   // For its maps and its courier.
   [[nodiscard]] const durable_setup& setup() const { return setup_; }
+  [[nodiscard]] bool verifies_saves() const { return verifies_saves_; }
   [[nodiscard]] session::turn_runner& turns() { return turns_; }
   [[nodiscard]] session::collections& rows() { return turns_.rows(); }
   /// The same, for a change by the user's code.
@@ -112,7 +112,6 @@ public:
   void count_refused_message(std::string text);
   /// For `paxtor why`, with this thread's trace.
   void note_failed_handler(std::string text);
-  [[nodiscard]] bool has_level(std::uint64_t level) const { return *level_ >= level; }
   void warn(const std::string& text, const std::string& why) const;
 
 private:
@@ -203,7 +202,8 @@ private:
   void keep_requests() override;
   void drop_requests() override;
   void on_turn_undone(session::turn_cause cause, const session::turn_failure& failure) override;
-  void on_fatal_turn(session::turn_cause cause, const session::turn_failure& failure) override;
+  void on_fatal_turn(session::turn_cause cause, const session::turn_failure& failure,
+                     const session::after_refusal& next) override;
 
   // -- durable_requests.cpp: messages, and their replies ------------------------------------------
   /// Runs the message, and measures its time.
@@ -283,7 +283,6 @@ private:
   caf::actor agent_;
   std::shared_ptr<const actors::time_of_day> clock_;
   std::shared_ptr<actors::shared_refusals> refusals_;
-  std::shared_ptr<const std::atomic<std::uint64_t>> level_;
   std::chrono::milliseconds reply_patience_;
   bool verifies_saves_;
   actors::mistake_reporter mistakes_;
@@ -323,7 +322,6 @@ private:
   actors::type_meter::clock::time_point handler_began_{};
   net::answer_path answer_path_;
   actors::request_timer request_timer_;
-  bool warned_of_reused_key_ = false;
 
   std::shared_ptr<actors::save_slot> save_slot_ = std::make_shared<actors::save_slot>();
   /// Until then, saves wait for their turn in the mailbox.

@@ -98,13 +98,7 @@ caf::message durable_core::reply_without_handler(const session::incoming_call& i
   return std::visit(
     paxos::overloaded{
       [](call_result::handled) { return caf::message{}; },
-      [&](const call_result::repeated& repeat) {
-        if (repeat.differs && !std::exchange(warned_of_reused_key_, true))
-          mistakes_.log.warn("two different requests have one idempotency key, so the second did "
-                             "not run: give each its own, and set durable_options::transactional",
-                             {{"name", instance_->key()}, {"key", key}});
-        return unpacked(repeat.reply);
-      },
+      [&](const call_result::repeated& repeat) { return unpacked(repeat.reply); },
       [&](session::call_refusal refusal) { return caf::make_message(error_of(refusal, key)); },
       [&](const session::turn_failure& failure) { return caf::make_message(error_of(failure)); },
       [](call_result::instance_ends) {

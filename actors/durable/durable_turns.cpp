@@ -71,7 +71,6 @@ void durable_core::note_edit() {
 
 session::collections& durable_core::edit_rows() {
   note_change();
-  turns_.use_rows();
   return rows();
 }
 
@@ -109,7 +108,6 @@ void durable_core::on_alarm(std::function<void(wall_time)> handler) {
 
 void durable_core::on_alarm(const std::string& kind, named_alarm_handler handler) {
   require({session::check_short_name(kind)});
-  turns_.use_rows();
   alarm_handlers_[kind] = std::make_shared<named_alarm_handler>(std::move(handler));
 }
 
@@ -286,8 +284,7 @@ turn_failure durable_core::caught(std::string subject) {
     return failure;
   } catch (const caf::error& error) {
     failure.why = describe(error);
-    // Other types end their instance at an exception, as programs of 0.3.0 expect.
-    if (app_code_of(error).empty() || !setup_.options->transactional)
+    if (app_code_of(error).empty())
       return failure;
     failure.what = turn_failure::kind::refusal;
     failure.packed = packed(caf::make_message(refusal_ = error));
@@ -352,7 +349,9 @@ void durable_core::on_turn_undone(turn_cause cause, const turn_failure& failure)
   count_failure(std::move(text));
 }
 
-void durable_core::on_fatal_turn(turn_cause cause, const turn_failure& failure) {
+void durable_core::on_fatal_turn(turn_cause cause, const turn_failure& failure,
+                                 const session::after_refusal& next) {
+  refusals_->remember(term::from_canonical(instance_->key()), next);
   const trace_scope traced{tracer_.of_turn()};
   if (auto* const failed = tracer_.span_of_turn())
     failed->error = failure.why;

@@ -50,6 +50,10 @@ caf::error check_durable_types(const caf::actor_system& sys) {
       return refuse("choose a `write_schema` from 1 to its schema");
     if (type.write_schema < type.schema && !type.has_downgrade)
       return refuse("`write_schema` needs a `downgrade` function");
+    if (type.schema > 1 && !type.has_upgrade)
+      return refuse("schema " + std::to_string(type.schema)
+                    + " needs an `upgrade` function that converts older state. If that state is "
+                      "valid as it is, write `.upgrade = [](nlohmann::json&, std::uint64_t) {}`");
     if (type.remember_ms < 1)
       return refuse("`remember` must be at least 1 ms");
     if (type.job_threads < 1 || type.job_threads > 1024)

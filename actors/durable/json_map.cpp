@@ -68,7 +68,6 @@ session::unknown_data unknown_in_map_row(const actors::value_format& format,
 json_map::json_map(durable_core& core, std::string name, const row_type& type)
     : core_(&core), name_(std::move(name)), type_(type) {
   require({session::check_short_name(name_)});
-  core_->turns().use_rows();
 }
 
 void json_map::get(const json& key, void* row) const {

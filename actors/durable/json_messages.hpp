@@ -21,7 +21,7 @@ enum class json_reply_kind : std::uint8_t {
   /// The handler has returned an error.
   error = 1,
   /// The handler has run, and there is no reply of the declared type. With a code, this is a repeat
-  /// whose reply was not kept. A node of 0.3.0 ignores the code, and so also says `done`.
+  /// whose reply was not kept.
   wrong_reply = 2,
   /// There is no such handler, or it has failed and was undone. A code names a limit.
   not_handled = 3,
@@ -30,10 +30,9 @@ enum class json_reply_kind : std::uint8_t {
 };
 
 /// In the place of the errc: the text begins with the code of `make_app_error`, which ends at the
-/// first colon. A node of 0.3.0 reads only the lowest byte, which is errc::none.
+/// first colon.
 inline constexpr std::uint32_t app_error_number = 0x100;
-/// In the same place, with `not_handled`: the handler has said "not yet" (C21). A node of 0.8.0
-/// reads errc::busy.
+/// In the same place, with `not_handled`: the handler has said "not yet" (C21).
 inline constexpr std::uint32_t not_yet_number = 0x200 + static_cast<std::uint32_t>(errc::busy);
 
 } // namespace paxtor::actors

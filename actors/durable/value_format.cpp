@@ -39,7 +39,10 @@ std::optional<blob> value_format::encode_directly(const void* value, bool omits_
       return blob{};
   }
   blob bytes{std::move(written->bytes)};
-  if (verifies && !decode_directly(bytes, options.schema, direct->take_and_drop, nullptr))
+  // The reader takes whatever the writer has made by itself. Only a field with a tree of its own
+  // runs a conversion that may fail, and a value with such a field never compares as bytes.
+  if (verifies && !written->compares_as_bytes
+      && !decode_directly(bytes, options.schema, direct->take_and_drop, nullptr))
     return std::nullopt;
   return bytes;
 }
@@ -69,16 +72,15 @@ session::unknown_data value_format::find_unknown(const nlohmann::json& decoded,
 }
 
 result<blob> value_format::encode(nlohmann::json value) const {
-  const bool downgrades = write_schema < options.schema;
-  if (auto why = downgrades ? downgrade(value) : ""; !why.empty())
+  if (auto why = write_schema < options.schema ? downgrade(value) : ""; !why.empty())
     return problem{std::move(why)};
-  auto bytes = encode_cbor(std::move(value));
-  if (!bytes)
-    return problem{bytes.why()};
-  // `downgrade` has read it back already.
-  if (const auto why = verifies && !downgrades ? read_back(*bytes) : ""; !why.empty())
+  auto encoded = encode_cbor(std::move(value));
+  if (!encoded)
+    return problem{encoded.why()};
+  blob bytes{encoded.take()};
+  if (const auto why = verifies ? read_back(bytes) : ""; !why.empty())
     return problem{"it could not be read back: " + why};
-  return blob{bytes.take()};
+  return bytes;
 }
 
 std::string value_format::downgrade(nlohmann::json& value) const {
@@ -104,15 +106,13 @@ std::string value_format::downgrade(nlohmann::json& value) const {
   return {};
 }
 
-std::string value_format::read_back(const std::string& encoded) const {
-  const auto decoded = decode_cbor(encoded);
-  if (!decoded)
-    return decoded.why();
+std::string value_format::read_back(const blob& bytes) const {
   try {
-    (void)round_trip(*decoded);
+    const auto value = decode(bytes, write_schema);
+    (void)find_unknown(value, round_trip(value), write_schema);
     return {};
   } catch (...) {
-    return "from_json threw: " + text_of_exception();
+    return text_of_exception() + "; correct its to_json and from_json, or choose another type";
   }
 }
 

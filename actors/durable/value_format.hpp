@@ -52,7 +52,8 @@ private:
   void upgrade(nlohmann::json& value, std::uint64_t from) const;
   /// Both return why they cannot, or an empty text.
   [[nodiscard]] std::string downgrade(nlohmann::json& value) const;
-  [[nodiscard]] std::string read_back(const std::string& encoded) const;
+  /// Takes the steps of a start.
+  [[nodiscard]] std::string read_back(const blob& bytes) const;
 };
 
 } // namespace paxtor::actors

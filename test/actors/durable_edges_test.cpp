@@ -3,9 +3,12 @@
 #include <atomic>
 #include <cstdint>
 #include <limits>
+#include <map>
 #include <stdexcept>
 #include <string>
 #include <thread>
+#include <utility>
+#include <vector>
 
 #include <paxtor/durable.hpp>
 #include <paxtor/testing.hpp>
@@ -14,6 +17,18 @@
 #include "libpaxtor/session/durable/delivery.hpp"
 #include "net/caf/bytes/arguments.hpp"
 #include "test/actors/nodes.hpp"
+
+namespace durable_edges_test {
+
+/// nlohmann writes a row of this map as an object, and cannot read that.
+struct journeys {
+  int count = 0;
+  std::map<std::pair<std::string, std::string>, std::pair<std::string, int>> trips{};
+};
+
+} // namespace durable_edges_test
+
+PAXTOR_MESSAGE(durable_edges_test::journeys, count, trips)
 
 namespace durable_edges_test {
 
@@ -50,10 +65,12 @@ TEST_CASE("durable: from_json alone may convert a state, also from and to one th
   const auto configure = [&schema](caf::actor_system_config& config, paxtor::node_options& node) {
     if (node.name != "n1")
       return;
-    if (++schema % 2 == 0)
-      paxtor::add_durable_type(config, "count", counting<true>, {.schema = schema});
+    const paxtor::durable_options type{.schema = ++schema,
+                                       .upgrade = [](nlohmann::json&, std::uint64_t) {}};
+    if (schema % 2 == 0)
+      paxtor::add_durable_type(config, "count", counting<true>, type);
     else
-      paxtor::add_durable_type(config, "count", counting<false>, {.schema = schema});
+      paxtor::add_durable_type(config, "count", counting<false>, type);
   };
   const test_cluster cluster{{.nodes = 1, .configure = configure, .timeout = patience}};
   auto& host = cluster.node("n1");
@@ -120,7 +137,7 @@ TEST_CASE("durable: a receiver that ends during a delivery does not say that not
   };
   const auto configure = [&](caf::actor_system_config& config, paxtor::node_options& node) {
     if (node.name == "n1")
-      paxtor::add_durable_type(config, "count", function, {.transactional = true});
+      paxtor::add_durable_type(config, "count", function);
   };
   const test_cluster cluster{{.nodes = 1, .configure = configure, .timeout = patience}};
   auto& host = cluster.node("n1");
@@ -139,6 +156,78 @@ TEST_CASE("durable: a receiver that ends during a delivery does not say that not
   CHECK(is_unreadable.exchange(false));
   CHECK(reply.code == errc::outcome_unknown);
   CHECK(paxtor::describe(reply.error).ends_with("has ended during the delivery"));
+}
+
+/// A start would have to drop the field "note", which only `to_json` knows.
+struct item {
+  int note = 0;
+
+  friend void to_json(nlohmann::json& out, const item& state) {
+    out = nlohmann::json::object();
+    if (state.note != 0)
+      out["note"] = state.note;
+  }
+  friend void from_json(const nlohmann::json& /*in*/, item& /*state*/) {}
+};
+
+/// Each order counts itself, and puts a value where its name says.
+caf::behavior traveller(paxtor::durable<journeys>* self) {
+  const auto value_of = [](bool is_readable) {
+    journeys value;
+    if (!is_readable)
+      value.trips[{"berlin", "paris"}] = {"train", 120};
+    return value;
+  };
+  const auto note = [self](int heard) { self->edit().count += heard; };
+  self->on_answer(
+    "told", [note](const journeys&) { note(100); },
+    [note](const caf::error& why) { note(paxtor::code_of(why) == errc::invalid ? 1000 : -1); });
+  return {
+    [self](where_atom) { return self->state().count; },
+    [](const journeys&) {},
+    [=](hang_atom, bool is_readable) { return value_of(is_readable); },
+    [=](const std::string& place, bool is_readable) {
+      const auto other = paxtor::cluster::of(self->system()).name("other", "traveller");
+      if (place == "struct")
+        self->edit().trips = value_of(is_readable).trips;
+      else if (place == "row")
+        self->map<int, journeys>("rows").put(1, value_of(is_readable));
+      else if (place == "list")
+        self->map<int, std::vector<item>>("lists").put(1, {item{is_readable ? 0 : 1}});
+      else if (place == "message")
+        self->send_durably(other, value_of(is_readable));
+      else
+        self->request_durably("told", other, hang_atom::value, is_readable);
+      return ++self->edit().count;
+    },
+  };
+}
+
+TEST_CASE("durable: a change that could not be read again is refused and undone") {
+  // The test kit verifies whatever the type says, so this is an ordinary node.
+  more_types().push_back(
+    [](caf::actor_system_config& cfg) { paxtor::add_durable_type(cfg, "traveller", traveller); });
+  nodes all{1};
+  more_types().pop_back();
+  auto& host = all[0];
+  const caf::scoped_actor self{*host.sys};
+  const auto it = host.api.name("it", "traveller");
+  const auto ask = [&](const auto&... message) {
+    return wait<int>(self->request(it, patience, message...));
+  };
+  int count = 0;
+  for (const std::string place : {"struct", "row", "list", "message"}) {
+    CAPTURE(place);
+    const auto refused = ask(place, false);
+    CHECK(refused.code == errc::invalid);
+    CHECK(paxtor::describe(refused.error).find("could not be read back") != std::string::npos);
+    CHECK(ask(place, true).value == ++count);
+  }
+  for (const bool is_readable : {false, true}) {
+    REQUIRE(ask(std::string{"answer"}, is_readable).ok());
+    count += 1 + (is_readable ? 100 : 1000);
+    CHECK(eventually([&] { return ask(where_atom::value).value == count; }));
+  }
 }
 
 } // namespace durable_edges_test

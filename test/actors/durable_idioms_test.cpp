@@ -66,9 +66,8 @@ caf::behavior sum_with_catch_all(sum_ptr self) {
   more_types().push_back([](caf::actor_system_config& cfg) {
     paxtor::add_durable_type(
       cfg, "idiom-sum", sum,
-      {.calls = {{"sub", paxtor::json_call<void(paxtor::once, caf::sub_atom)>}},
-       .transactional = true});
-    paxtor::add_durable_type(cfg, "catch-all", sum_with_catch_all, {.transactional = true});
+      {.calls = {{"sub", paxtor::json_call<void(paxtor::once, caf::sub_atom)>}}});
+    paxtor::add_durable_type(cfg, "catch-all", sum_with_catch_all);
   });
   return true;
 }();

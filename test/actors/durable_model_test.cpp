@@ -253,9 +253,7 @@ private:
   }
 
   void note_end(const script& steps) {
-    for (const auto action :
-         {verb::quit, verb::throw_exception, verb::throw_after_save, verb::nest})
-      ended_abruptly_ = ended_abruptly_ || has(steps, action);
+    ended_abruptly_ = ended_abruptly_ || has(steps, verb::quit);
   }
 
   /// Rings the model's alarm if it is due, and waits until the cluster has done all that it owes.
@@ -591,8 +589,8 @@ private:
       crash = plan_crash(failing, {verb::stall, verb::stall_after_save});
     else if (random_.chance(75))
       failing.push_back(draw_step({verb::quit, verb::quit, verb::throw_exception}));
-    else // A later erase in the same save would mend it.
-      scripts.back().push_back(draw_step({verb::nest}));
+    else
+      failing.push_back(draw_step({verb::nest}));
     ended_abruptly_ = true;
     std::list<open_request> sent;
     for (const auto& steps : scripts)
@@ -604,7 +602,7 @@ private:
       sent.pop_front();
       trace("  reply: " + reply);
       for (auto& candidate : std::exchange(possible, {})) {
-        if (reply == "not_delivered" || (reply == "invalid" && has(scripts.back(), verb::nest))
+        if (reply == "not_delivered"
             || (reply == "outcome_unknown" && !has(steps, verb::stall_after_save)))
           possible.push_back(candidate);
         if (candidate.handle(steps, published_) == reply || reply == "outcome_unknown")

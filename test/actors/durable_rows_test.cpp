@@ -170,7 +170,6 @@ TEST_CASE_FIXTURE(world, "rows: maps survive a crash, and are scanned in the ord
 }
 
 TEST_CASE_FIXTURE(world, "rows: a refused call undoes its handler, and the singleton goes on") {
-  on_start = [](actor self) { (void)texts(self); };
   run([](actor self) { texts(self).put(1, "kept"); });
   const std::vector<std::function<void(actor)>> mistakes{
     [](actor self) { texts(self).put(2, std::string(1 << 20, 'x')); },
@@ -219,7 +218,6 @@ TEST_CASE_FIXTURE(world, "rows: a struct at its limit is listed, and only what g
   const auto grow = [this](std::size_t bytes) {
     return run([bytes](actor self) { self->edit().append(bytes, 'x'); });
   };
-  int restarts = 0;
   SUBCASE("step by step") {
     grow(900'000);
     CHECK(list({.warnings = true}).at(0).near_limit);
@@ -228,12 +226,11 @@ TEST_CASE_FIXTURE(world, "rows: a struct at its limit is listed, and only what g
   SUBCASE("in leaps") {
     grow(600'000);
     CHECK(list({.warnings = true}).empty());
-    restarts = 1;
   }
   for (int i = 0; i < 3; ++i)
     CHECK(grow(500'000) == "invalid");
   CHECK(grow(1).is_null());
-  CHECK(starts == 1 + restarts);
+  CHECK(starts == 1);
 }
 
 TEST_CASE_FIXTURE(world, "rows: a burst of large handlers is saved whole, and loaded in pages") {
@@ -271,7 +268,8 @@ TEST_CASE_FIXTURE(world, "rows: a singleton remembers more idempotency keys than
   CHECK(list().at(0).extended);
   crash();
   text();
-  CHECK(caller().request<int>(handle("a"), key(3499), 0) == 3499);
+  CHECK(caller().request<int>(handle("a"), key(3499), 3499) == 3499);
+  CHECK_FALSE(caller().request<int>(handle("a"), key(3499), 0));
   cluster->advance_time(2h);
   cluster->wait_until("the keys have expired", [&] { return list().empty(); });
 }
@@ -775,7 +773,6 @@ TEST_CASE_FIXTURE(world, "rows: request_retrying repeats a request whose instanc
 }
 
 TEST_CASE_FIXTURE(world, "turns: what is undone or checked leaves the other edits to be saved") {
-  on_start = [](actor self) { (void)texts(self); };
   const auto wrong = add([](actor self) {
     self->erase();
     self->set_tag(std::string(65, 't'));

@@ -435,17 +435,15 @@ TEST_CASE("durable: a key repeats its reply until it is forgotten") {
   CHECK(world.ask(once{"a"}, inc_atom::value, 5) == 15);
 }
 
-TEST_CASE("durable: one key on two different requests is refused if the type asks for that") {
-  for (const bool compares : {true, false}) {
-    bank_world world{with_banks({.refuse_reused_keys = compares}, 1)};
+TEST_CASE("durable: one key on two different requests is refused") {
+  for (const bool is_transactional : {true, false}) {
+    bank_world world{with_banks({.transactional = is_transactional}, 1)};
     REQUIRE(world.ask(once{"a"}, inc_atom::value, 5) == 5);
     const auto other = world.ask(once{"a"}, inc_atom::value, 6);
-    CHECK((compares ? mentions(other, "a different request with the idempotency key 'a'")
-                    : other == 5));
-    CHECK(code_in(world.ask(once{"a"}, inc_atom::value, 5U)) == code_in(other));
+    CHECK(mentions(other, "a different request with the idempotency key 'a'"));
+    CHECK(code_in(world.ask(once{"a"}, inc_atom::value, 5U)) == errc::invalid);
     REQUIRE(world.ask(once{"b"}, hang_atom::value));
-    CHECK(code_in(world.ask(once{"b"}, stop_atom::value))
-          == (compares ? errc::invalid : errc::outcome_unknown));
+    CHECK(code_in(world.ask(once{"b"}, stop_atom::value)) == errc::invalid);
 
     // Neither the expiry, a handle nor the caller's node makes it another request.
     auto& host = world.cluster.node("n1");
@@ -516,9 +514,9 @@ TEST_CASE("durable: every request_once counts once while hosts and the voter cra
   CHECK(world.saved().at(0).receipts == 1);
 }
 
-TEST_CASE("durable: request_once waits for room for its key") {
+TEST_CASE("durable: request_once has room for its keys beside a full struct") {
   bank_world world;
-  REQUIRE(world.order("grow", 1'046'000)); // That leaves room for about ten.
+  REQUIRE(world.order("grow", 1'046'000));
   constexpr int deposits = 30;
   reply_log log;
   log.record(world.caller, [&world](auto* self, const auto& note) {
@@ -713,8 +711,43 @@ TEST_CASE("durable: an alarm that finds the quota full pauses while requests are
   CHECK(world.read("rings") == 1);
 }
 
+TEST_CASE("durable: an exception loses no other one-way message") {
+  bank_world world;
+  for (int i = 0; i < 200; ++i) {
+    if (i == 100)
+      caf::anon_send(world.alice, order_atom::value, std::string{"throw"}, 1000);
+    caf::anon_send(world.alice, inc_atom::value, 1);
+  }
+  CHECK(world.read() == 200);
+  CHECK(seen->starts == 1);
+}
+
+TEST_CASE("durable: without an undo, an alarm that throws ends its instance, and then pauses") {
+  bank_world world{with_banks({.transactional = false})};
+  seen->alarm_throws = true;
+  REQUIRE(world.ask(inc_atom::value, 5) == 5);
+  REQUIRE(world.order("alarm", 3'600'000));
+  world.cluster.advance_time(1h, false);
+  world.cluster.wait_until("it has failed", [] { return seen->alarm_runs > 0; });
+  // A request that meets one of the alarm's tries fails with it.
+  world.cluster.wait_until("alice answers a read", [&] { return world.read("rings") == 0; });
+  CHECK(seen->starts > 1);
+  seen->alarm_throws = false;
+  world.cluster.advance_time(5min);
+  CHECK(world.read("rings") == 1);
+}
+
 TEST_CASE("durable: a failure or a refused save changes nothing") {
-  bank_world world{with_banks({}, 1), {.restart_on_failure = true, .max_backoff = 100ms}};
+  paxtor::durable_options type;
+  int starts = 0;
+  SUBCASE("by default, a failed handler is undone") {
+    starts = 3;
+  }
+  SUBCASE("without an undo, each failure ends the instance") {
+    type.transactional = false;
+    starts = 6;
+  }
+  bank_world world{with_banks(type, 1), {.restart_on_failure = true, .max_backoff = 100ms}};
   REQUIRE(world.ask(inc_atom::value, 5) == 5);
   const auto fails_alone = [&](const caf::expected<int>& reply, errc code, const char* text) {
     CHECK(code_in(reply) == code);
@@ -728,7 +761,7 @@ TEST_CASE("durable: a failure or a refused save changes nothing") {
   fails_alone(world.order("nest", 100), errc::invalid, "nested deeper than 100");
   world.call<paxtor::cluster_counts>(paxtor::registry::set_quota{{}, 1});
   fails_alone(world.order("grow", 100), errc::full, "nothing has changed");
-  CHECK(seen->starts == 5); // After "grow", each handler is checked, so "nest" is only undone.
+  CHECK(seen->starts == starts);
   CHECK(world.ask(inc_atom::value, 1) == 6); // It does not grow.
 }
 
@@ -736,8 +769,6 @@ TEST_CASE("durable: the refusal of a delegate names it, and does not deny the ch
   bank_world world{with_banks({}, 1)};
   const auto unchanged = world.order("pass on", 0);
   CHECK(code_in(unchanged) == errc::invalid);
-  world.cluster.wait_until("bob has ended",
-                           [&] { return world.cluster.find_host("bob") == nullptr; });
   const auto changed = world.order("pass on", 1);
   CHECK(mentions(changed, "nothing has changed in \"bob\""));
 #if CAF_VERSION_MAJOR < 1
@@ -757,33 +788,6 @@ TEST_CASE("durable: a message without a handler names the singleton, and the mis
   CHECK(mentions(reply, "needs request_once or a key"));
   CHECK(mentions(world.ask(once{"k"}, 1), "of type account, no handler takes ("));
   CHECK(seen->starts == 1);
-}
-
-/// nlohmann writes a pair of two lists with two strings each as an object, and cannot read that.
-struct match {
-  std::pair<std::vector<std::string>, std::vector<std::string>> teams;
-};
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(match, teams)
-
-TEST_CASE("durable: the test kit refuses a save that could not be read back") {
-  auto options = with_banks({}, 1);
-  options.configure = [](caf::actor_system_config& config, paxtor::node_options& node) {
-    if (node.name == "n1")
-      paxtor::add_durable_type(config, "account", [](paxtor::durable<match>* self) {
-        return caf::behavior{[self](inc_atom, int players) {
-          auto& [red, blue] = self->edit().teams;
-          red.resize(red.size() + static_cast<std::size_t>(players), "somebody");
-          blue = red;
-          return static_cast<int>(red.size());
-        }};
-      });
-  };
-  bank_world world{options};
-  CHECK(world.ask(inc_atom::value, 1) == 1);
-  const auto refused = world.ask(inc_atom::value, 1);
-  CHECK(code_in(refused) == errc::invalid);
-  CHECK(mentions(refused, "could not be read back"));
-  CHECK(world.ask(inc_atom::value, 2) == 3);
 }
 
 struct old_wallet {
@@ -807,10 +811,11 @@ TEST_CASE("durable: schemas") {
         throw std::runtime_error{"not yet"};
       state = {{"cents", state.at("euros").get<int>() * 100}};
     };
+    const auto as_it_is = [](json&, std::uint64_t) {};
     if (installed == release::euros)
       paxtor::add_durable_type(config, "account", wallet);
     else if (installed == release::cents_unaware)
-      paxtor::add_durable_type(config, "account", wallet, {.schema = 2});
+      paxtor::add_durable_type(config, "account", wallet, {.schema = 2, .upgrade = as_it_is});
     else
       paxtor::add_durable_type(config, "account", bank, {.schema = 2, .upgrade = upgrade});
   };
@@ -861,6 +866,10 @@ TEST_CASE("durable: join refuses options that are out of range") {
   CHECK(error_for({.write_schema = 0}).ends_with("from 1 to its schema"));
   CHECK(error_for({.write_schema = 2}).ends_with("from 1 to its schema"));
   CHECK(error_for({.schema = 2, .write_schema = 1}).ends_with("needs a `downgrade` function"));
+  CHECK(error_for({.schema = 2})
+          .ends_with("'bell': schema 2 needs an `upgrade` function that converts older state. If "
+                     "that state is valid as it is, write "
+                     "`.upgrade = [](nlohmann::json&, std::uint64_t) {}`"));
   CHECK(error_for({.remember = 0ms}).ends_with("`remember` must be at least 1 ms"));
   CHECK(error_for({.idle = -1ms}).ends_with("to keep its instances running"));
 }

@@ -156,8 +156,7 @@ void add_diaries(caf::actor_system_config& config, paxtor::node_options& node) {
     .jobs = {{"work", work}},
     .calls = {{"do", paxtor::json_call<std::string(std::string)>},
               {"do-keyed", paxtor::json_call<std::string(once, std::string)>},
-              {"key", paxtor::json_call<std::string(keyed_atom)>}},
-    .transactional = true};
+              {"key", paxtor::json_call<std::string(keyed_atom)>}}};
   paxtor::add_durable_type(config, "diary", make_diary, options);
   paxtor::add_durable_type(config, "drowsy", make_drowsy, options);
   paxtor::add_durable_type(config, "plain", make_plain, options);

@@ -489,13 +489,18 @@ TEST_CASE("field cbor: other schemas, and a value that is not read back, are lef
   options.write_schema = 1;
   CHECK(!format_of<part>(options).encode_directly(&value, false).has_value());
 
-  auto format = format_of<part>();
-  auto unreadable = *format.direct;
-  unreadable.take_and_drop = detail::direct_codec_of<nothing>()->take_and_drop;
-  format.verifies = true;
-  CHECK(format.encode_directly(&value, false).has_value());
-  format.direct = &unreadable;
-  CHECK(!format.encode_directly(&value, false).has_value());
+  // With a reader that always fails, only a value that is never read back is encoded.
+  const auto is_read_back = []<class T>(const T& saved) {
+    auto format = format_of<T>();
+    format.verifies = true;
+    REQUIRE(format.encode_directly(&saved, false).has_value());
+    auto unreadable = *format.direct;
+    unreadable.take_and_drop = detail::direct_codec_of<nothing>()->take_and_drop;
+    format.direct = &unreadable;
+    return !format.encode_directly(&saved, false).has_value();
+  };
+  CHECK(is_read_back(chain{}));
+  CHECK(!is_read_back(value));
 }
 
 TEST_CASE("field cbor: a singleton keeps the fields of a later release in its struct and rows") {

@@ -36,7 +36,7 @@ struct two_hosts {
     if (options.name == "n3")
       return;
     paxtor::add_actor_type(config, "counter", counter);
-    paxtor::add_durable_type(config, "shop", shop, {.transactional = true});
+    paxtor::add_durable_type(config, "shop", shop);
   }
 
   paxtor::testing::test_cluster kit{{.nodes = 3, .configure = configure}};

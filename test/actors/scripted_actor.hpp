@@ -115,8 +115,10 @@ inline void perform(paxtor::durable<journal>* self, const blackboard& board, con
     case verb::throw_exception:
       throw std::runtime_error{"as scripted"};
     case verb::throw_after_save:
-      expect_exit();
-      return self->after_save([] { throw std::runtime_error{"as scripted"}; });
+      return self->after_save([append] {
+        append();
+        throw std::runtime_error{"as scripted"};
+      });
     case verb::nest:
       for (std::size_t depth = 0; depth < paxtor::max_state_depth; ++depth)
         self->edit().nested = nlohmann::json::array({self->state().nested});

@@ -362,12 +362,15 @@ TEST_CASE_FIXTURE(fixture, "C6: bad keys and too many keys are refused") {
   CHECK(instance.check_key(now, "") == key_status::invalid);
   CHECK(instance.check_key(now, std::string(257, 'k')) == key_status::invalid);
   int keys = 0;
+  const blob reply{std::string(session::max_kept_reply_bytes, 'x')};
   while (instance.check_key(now, std::to_string(keys)) == key_status::fresh)
-    run(std::to_string(keys++));
-  CHECK(keys > 5000);
+    instance.record(now, std::to_string(keys++), 0, reply);
+  CHECK(keys > 3000); // They take three quarters of 64 MiB.
+  CHECK(keys < 3100);
   CHECK(instance.check_key(now, "new") == key_status::no_room);
   CHECK(instance.check_key(now, "0") == key_status::repeated);
   CHECK(instance.check_key(now, session::drawn_keys{1}.open(&name)) == key_status::fresh);
+  instance.on_edit();
   commit(send(std::string(200'000, 'x')));
   CHECK(instance.check_key(now + hour, "new") == key_status::fresh);
 }

@@ -79,11 +79,10 @@ struct party : session::turn_driver {
     open_save.reset();
     tries.clear();
     turns.emplace(*this,
-                  session::durable_instance{
-                    key(name),
-                    token{world->report(name).token},
-                    registry::cell_of(world->stored(name)),
-                    {.transactional = true, .nonce = ++world->last_nonce, .messages = limits}});
+                  session::durable_instance{key(name),
+                                            token{world->report(name).token},
+                                            registry::cell_of(world->stored(name)),
+                                            {.nonce = ++world->last_nonce, .messages = limits}});
     value = turns->instance().value().view();
     turns->on_started(true);
   }
@@ -165,9 +164,7 @@ struct party : session::turn_driver {
     return turns->rows().put(*session::name_of_row("m", row), blob{std::string(bytes, 'x')});
   }
 
-  session::clock_reading read_clocks() override {
-    return {world->now_ms, 0, world->reg.standing().level};
-  }
+  session::clock_reading read_clocks() override { return {world->now_ms}; }
   bool has_lease() override { return true; }
   bool awaits_responses() override { return false; }
   result<blob> encode_value() override { return blob{value}; }
@@ -210,7 +207,8 @@ struct party : session::turn_driver {
     return jobs_wait;
   }
   void on_turn_undone(session::turn_cause /*cause*/, const turn_failure& /*failure*/) override {}
-  void on_fatal_turn(session::turn_cause /*cause*/, const turn_failure& failure) override {
+  void on_fatal_turn(session::turn_cause /*cause*/, const turn_failure& failure,
+                     const session::after_refusal& /*next*/) override {
     FAIL(failure.why);
   }
   void on_save_refused(errc /*code*/, const std::string& why,
@@ -670,7 +668,6 @@ TEST_CASE_FIXTURE(pair_world, "C17: a sender that has taken over an answer does 
 
 TEST_CASE("C20: an erase during a handler hands over its answer, or else warns") {
   using session::erasure;
-  auto level = registry::hold_level;
   bool instance_ends = true;
   bool sender_has_map = false;
   bool save_fails = false;
@@ -686,11 +683,7 @@ TEST_CASE("C20: an erase during a handler hands over its answer, or else warns")
   SUBCASE("the sender does not take an answer in the first pass") {
     save_fails = true;
   }
-  SUBCASE("the cluster has no holds") {
-    --level;
-    risk = "it was running, and the feature level is below 4 (paxtor members raise-level)";
-  }
-  pair_world w{level};
+  pair_world w;
   if (sender_has_map)
     REQUIRE(w.a.put("row", 100'000).why.empty());
   w.a.send("0");
@@ -706,7 +699,7 @@ TEST_CASE("C20: an erase during a handler hands over its answer, or else warns")
   const auto until = now + std::chrono::seconds{1};
   erasure erase{key("b"),
                 registry::control{{}, key("b"), registry::control_action::erase, {}},
-                {level, until, until}};
+                {.instance_until = until, .until = until}};
   for (auto next = erase.begin(now); !std::holds_alternative<erasure::finished>(next.request);
        now += next.delay) {
     if (instance_ends && at_work && w.state("b") == "stopping") {
@@ -898,24 +891,22 @@ TEST_CASE_FIXTURE(pair_world, "C17: a clock that is set back does not delay an o
   CHECK(a.value == "1:unknown ");
 }
 
-TEST_CASE("C17: from level 3 on, the message that fails has its error, also in a full cluster") {
-  for (const std::uint64_t level : {2U, 3U}) {
-    pair_world w{level};
-    w.b.failing = {"2"};
-    for (const auto* body : {"1", "2", "3"})
-      w.a.send(body);
-    w.exchange();
-    CHECK(w.a.saved_messages().rbegin()->second.error.empty());
-    w.pass(10);
-    w.exchange();
-    w.set_quota(w.used() / 2);
-    w.pass(1000);
-    w.exchange();
-    const auto saved = w.a.saved_messages();
-    CHECK(saved.begin()->second.error == (level == 3 ? "its receiver failed: a bug 2" : ""));
-    CHECK(saved.rbegin()->second.error.empty());
-    CHECK(w.a.refusals == 0);
-  }
+TEST_CASE("C17: the message that fails has its error, also in a full cluster") {
+  pair_world w;
+  w.b.failing = {"2"};
+  for (const auto* body : {"1", "2", "3"})
+    w.a.send(body);
+  w.exchange();
+  CHECK(w.a.saved_messages().rbegin()->second.error.empty());
+  w.pass(10);
+  w.exchange();
+  w.set_quota(w.used() / 2);
+  w.pass(1000);
+  w.exchange();
+  const auto saved = w.a.saved_messages();
+  CHECK(saved.begin()->second.error == "its receiver failed: a bug 2");
+  CHECK(saved.rbegin()->second.error.empty());
+  CHECK(w.a.refusals == 0);
 }
 
 TEST_CASE_FIXTURE(pair_world, "C17: a stuck sender names each cause, without keys and numbers") {

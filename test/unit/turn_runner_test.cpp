@@ -15,6 +15,7 @@
 #include <doctest/doctest.h>
 #include <nlohmann/json.hpp>
 
+#include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/base/quoted_keys.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
 #include "test/unit/turn_world.hpp"
@@ -85,7 +86,7 @@ TEST_CASE("C16: a turn that fails leaves nothing and harms nobody, whatever its 
   }
 }
 
-TEST_CASE("C16: a type that is not transactional ends where 0.3.0 has ended it") {
+TEST_CASE("C16: a type that is not transactional undoes nothing, and ends at any failure") {
   for (const auto cause : all_causes) {
     for (const auto& failure : {thrown, too_full}) {
       CAPTURE(cause);
@@ -96,26 +97,46 @@ TEST_CASE("C16: a type that is not transactional ends where 0.3.0 has ended it")
       w.prepare(cause);
       w.code = [&] { return w.append("half"), failure; };
       w.take_turn(cause);
-      const bool is_message = cause == turn_cause::request || cause == turn_cause::one_way_message;
-      CHECK(w.is_fatal
-            == (cause == turn_cause::response || cause == turn_cause::after_save
-                || (is_message && failure.code == errc::none)));
-      CHECK((w.undone == (w.is_fatal ? 0 : 1) && w.requests_dropped == 0));
+      CHECK((w.is_fatal && w.undone == 0 && w.requests_dropped == 0));
       w.save_all();
       CHECK(w.saved_value().empty());
     }
   }
 }
 
+TEST_CASE("C16: an alarm or an answer that ends its instance pauses in the next one") {
+  for (const auto cause : {turn_cause::alarm, turn_cause::answer}) {
+    CAPTURE(cause);
+    turn_world w;
+    w.settings.transactional = false;
+    w.start();
+    w.prepare(cause);
+    w.code = [] { return thrown; };
+    w.take_turn(cause);
+    REQUIRE(std::exchange(w.is_fatal, false));
+    w.start();
+    w.tries.clear();
+    CHECK(is<call_result::handled>(w.request("a")));
+    w.save_all();
+    CHECK((!w.is_fatal && w.tries.empty() && w.saved_value() == "a"));
+    w.now += 1000;
+    w.turns->settle();
+    CHECK((cause == turn_cause::alarm ? w.is_fatal : w.tries.size() == 1));
+  }
+}
+
+TEST_CASE_FIXTURE(turn_world, "C16: a turn without a handler ends no instance") {
+  settings.transactional = false;
+  start();
+  (void)request("unsaved");
+  const turn_failure unknown{turn_failure::kind::no_handler};
+  CHECK(is<turn_failure>(call({}, [&] { return unknown; })));
+  save_all();
+  CHECK((!is_fatal && saved_value() == "unsaved"));
+}
+
 TEST_CASE_FIXTURE(turn_world, "C16: a turn that cannot be undone ends the instance") {
-  SUBCASE("its value cannot be read back") {
-    is_readable = false;
-  }
-  SUBCASE("an older type has kept no copy") {
-    settings.transactional = false;
-    start();
-    (void)request("unsaved");
-  }
+  is_readable = false;
   CHECK(is<call_result::instance_ends>(call({}, [this] { return append("x"), too_full; })));
   CHECK(is_fatal);
   CHECK(is_refused(request("later"), call_refusal::closing));
@@ -143,14 +164,18 @@ TEST_CASE_FIXTURE(turn_world, "C16: an undo keeps the actions of the turns befor
   CHECK((undone == 1 && value == "action "));
 }
 
-TEST_CASE_FIXTURE(turn_world, "C16: an older type keeps a copy once it uses rows") {
+TEST_CASE_FIXTURE(turn_world, "C16: without an undo, only a save encodes and checks the value") {
   settings.transactional = false;
   start();
   for (int i = 0; i < 3; ++i)
     (void)request("a");
-  CHECK(encodings == 0);
-  CHECK(is<turn_failure>(call({}, [this] { return put_row("x"), append("x"), too_full; })));
-  CHECK(value == "aaa");
+  save_all();
+  CHECK(encodings == 1);
+  const auto held = request(std::string(1U << 20U, 'x')).held;
+  REQUIRE(held);
+  save_all();
+  CHECK((refused == errc::invalid && saved_value() == "aaa"));
+  CHECK(std::ranges::count(sent, *held) == 0);
 }
 
 TEST_CASE_FIXTURE(turn_world, "C16: a value is encoded once for each turn that edits it") {
@@ -179,17 +204,25 @@ TEST_CASE_FIXTURE(turn_world, "C16: a call that has failed runs when it comes ag
   CHECK(value == "a");
 }
 
-TEST_CASE_FIXTURE(turn_world, "C16: a reused key is refused, unless an older type repeats") {
-  for (const int type : {0, 1, 2}) {
-    settings = {.transactional = type == 1, .refuses_reused_keys = type == 2};
+TEST_CASE_FIXTURE(turn_world, "C16: a reused key is refused by every type") {
+  for (const bool is_transactional : {true, false}) {
+    settings.transactional = is_transactional;
     start();
     (void)request("a", keyed("k"));
-    CHECK(is_refused(request("b", keyed("k", 2, turn_cause::json_call)), call_refusal::reused_key));
-    const auto other = request("b", keyed("k", 2));
-    CHECK((type == 0 ? std::get<call_result::repeated>(other.outcome).differs
-                     : is_refused(other, call_refusal::reused_key)));
+    for (const auto cause :
+         {turn_cause::request, turn_cause::one_way_message, turn_cause::json_call})
+      CHECK(is_refused(request("b", keyed("k", 2, cause)), call_refusal::reused_key));
+    CHECK(is<call_result::repeated>(request("b", keyed("k"))));
     CHECK(value == "a");
   }
+}
+
+TEST_CASE_FIXTURE(turn_world, "C6: a stored receipt without a hash answers its repeats") {
+  stored.parts.emplace("once:k", encode_blob(session::receipt{now + hour, blob{"first"}}));
+  start();
+  const auto repeat = request("again", keyed("k"));
+  CHECK(std::get<call_result::repeated>(repeat.outcome).reply == blob{"first"});
+  CHECK(value.empty());
 }
 
 TEST_CASE_FIXTURE(turn_world, "C6: the key of a call is the same with and without quotes") {
@@ -201,7 +234,7 @@ TEST_CASE_FIXTURE(turn_world, "C6: the key of a call is the same with and withou
   (void)request("b", json_call("b"));
   (void)request("c", keyed(R"("0.3.0")", 1, turn_cause::json_call));
   save_all();
-  // A host of 0.3.0 looks for the key as it was sent.
+  // A receipt has the key as it was sent.
   CHECK(stored.parts.contains(R"(once:"a\\\"")"));
   start();
   for (const auto* key : {R"(a\")", R"("a\\\"")", "b", R"("b")", "0.3.0", R"("0.3.0")"}) {
@@ -371,11 +404,6 @@ TEST_CASE_FIXTURE(turn_world, "C16: a limit is told to a sender that listens, an
   start();
   CHECK(deliver(answer_use::wanted).answers == std::vector{blob{"refused: no room"}});
   CHECK(value.empty());
-
-  settings.transactional = false;
-  start();
-  code = [] { return too_full; };
-  CHECK(deliver(answer_use::wanted, "next").answers.empty());
 }
 
 TEST_CASE_FIXTURE(turn_world, "C16: a value that nobody has asked for blocks nothing") {

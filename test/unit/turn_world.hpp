@@ -29,7 +29,7 @@ struct turn_world : turn_driver {
   turn_world() { start(); }
 
   // -- what the test chooses ----------------------------------------------------------------------
-  durable_settings settings{.transactional = true};
+  durable_settings settings;
   std::uint64_t now = 1000 * hour;
   term name = term::from_canonical("1");
   /// Runs for every cause but a call and a response.
@@ -56,7 +56,7 @@ struct turn_world : turn_driver {
   bool is_fatal = false;
   errc refused = errc::none;
 
-  clock_reading read_clocks() override { return {now, 0, 2}; }
+  clock_reading read_clocks() override { return {now}; }
   bool has_lease() override { return is_leased; }
   bool awaits_responses() override { return open_request; }
   result<blob> encode_value() override {
@@ -104,8 +104,10 @@ struct turn_world : turn_driver {
     return std::nullopt;
   }
   void on_turn_undone(turn_cause /*cause*/, const turn_failure& /*failure*/) override { ++undone; }
-  void on_fatal_turn(turn_cause /*cause*/, const turn_failure& /*failure*/) override {
+  void on_fatal_turn(turn_cause /*cause*/, const turn_failure& /*failure*/,
+                     const after_refusal& next) override {
     is_fatal = true;
+    refusals.remember(name, next);
   }
   void on_save_refused(errc why, const std::string& /*text*/, const after_refusal& next) override {
     refused = why;
@@ -130,7 +132,6 @@ struct turn_world : turn_driver {
   void after_save(user_code action) { actions.emplace(turns->after_save(), std::move(action)); }
   void put_row(const std::string& content) {
     turns->on_change();
-    turns->use_rows();
     REQUIRE(turns->rows().put(*name_of_row("m", content.substr(0, 9)), blob{content}).why.empty());
   }
   void queue(bool is_job) {

@@ -51,13 +51,13 @@ struct durable_options {
   /// this code writes: the cluster gives no state to a host with a lower schema.
   std::uint64_t schema = 1;
   /// Called once before state of the lower schema `from` is read. It converts `state` to `schema`.
-  /// If it throws, the start fails and the saved state stays as it is.
+  /// If it throws, the start fails and the saved state stays as it is. A `schema` above 1 needs
+  /// this or `upgrade_row`: give an empty function if older state is valid as it is.
   std::function<void(nlohmann::json& state, std::uint64_t from)> upgrade{};
-  /// Reads each value back before it is saved, and refuses the save as `invalid` if `from_json`
-  /// throws. That decodes the whole value once more. The test kit always does it.
-  bool verify_saves = false;
-  /// Turns on only the part of `transactional` that is about idempotency keys.
-  bool refuse_reused_keys = false;
+  /// Refuses a struct, a row or a durable message as `invalid` if it could not be read again. That
+  /// costs one decoding, except for a struct or row that has only numbers, strings, their standard
+  /// containers and PAXTOR_MESSAGEs of these. The test kit does it even if this is false.
+  bool verify_saves = true;
   /// Saved fields that T lacks are written back at any depth, and the start fails if such a field
   /// is in a list, or T lacks an enum value. If false, all of these are dropped but top-level
   /// fields.
@@ -84,14 +84,13 @@ struct durable_options {
   /// What `paxtor call` and HTTP clients may send, by name: see `json_call`. A name has 1 to 64
   /// letters, digits, '_' and '-'.
   std::map<std::string, durable_call> calls{};
-  /// Set it in every new type. A handler that throws, or reaches a limit, is then undone, and the
-  /// singleton goes on. A message is refused as `invalid` if a different one has had its
-  /// idempotency key. The struct is encoded after each handler that edits it. A handler that throws
-  /// the error of `make_app_error` is undone too, and that error is its answer.
+  /// A handler that throws, or reaches a limit, is undone, and the singleton goes on. If it throws
+  /// the error of `make_app_error`, that error is its answer. The struct is encoded after each
+  /// handler that edits it.
   ///
-  /// Without it, a type behaves as in 0.3.0: most exceptions end the instance, and a message with a
-  /// reused key gets the first one's reply.
-  bool transactional = false;
+  /// If false, nothing is undone, and the struct is encoded once for each save. Any exception, also
+  /// a `state_error`, then ends the instance and drops the unsaved changes of all its handlers.
+  bool transactional = true;
   /// A call's argument may have fields that its types lack, so that this release serves the clients
   /// of a later one. A misspelt field then goes unnoticed, and the right one has its default.
   bool ignore_unknown_fields = false;
@@ -157,9 +156,9 @@ struct durable_setup {
 /// their changes share the next save. The gate does not hold back `send`, `request`, `delegate`,
 /// your own response promises, or any other side effect: put those into `after_save`.
 ///
-/// A returned error undoes nothing. For exceptions, see `durable_options::transactional`. A save
-/// that the cluster refuses ends the actor, and the callers that wait hear `full` or `invalid`. The
-/// calls for maps, named alarms, the tag, durable messages and jobs need feature level 2, and throw
+/// A handler that throws is undone (see `durable_options::transactional`), and a returned error
+/// undoes nothing. A save that the cluster refuses ends the actor, and the callers that wait hear
+/// `full` or `invalid`. The calls for maps, named alarms, the tag, durable messages and jobs throw
 /// `state_error`.
 class durable_actor : public caf::event_based_actor {
 public:

@@ -26,7 +26,7 @@ namespace paxtor {
 
 /// A call of a durable singleton was refused, and has changed nothing. If a handler does not catch
 /// it, all of that handler's changes are undone, its caller gets the error, and the singleton goes
-/// on. For `.then` and `after_save`, that needs `durable_options::transactional`.
+/// on (see `durable_options::transactional`).
 class state_error : public std::runtime_error {
 public:
   state_error(errc code, const std::string& text) : std::runtime_error(text), code_(code) {}

@@ -18,8 +18,7 @@ namespace paxtor {
 /// An idempotency key. As the first element of a message to a durable singleton, it makes the
 /// message count once: a later message with the same key gets the first one's reply, and no handler
 /// runs. The key is saved together with the handler's changes, and is remembered for
-/// `durable_options::remember`. For a different message with the same key, see
-/// `durable_options::transactional`.
+/// `durable_options::remember`. A different message with the same key is refused as `invalid`.
 ///
 /// A handler need not name it. One that does takes no message without a key.
 struct once {

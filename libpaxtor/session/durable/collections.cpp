@@ -418,8 +418,12 @@ registry::cell_extension collections::extension() const {
 }
 
 back_off collections::pause_after(std::uint64_t now_ms, bool refused) const {
+  return pause_after_turn(now_ms, refused && unrequested_save_ > progress_.committed);
+}
+
+back_off collections::pause_after_turn(std::uint64_t now_ms, bool comes_again) const {
   auto next = pause_;
-  if (refused && unrequested_save_ > progress_.committed)
+  if (comes_again)
     next.on_failure(now_ms, settings_.refusal_pauses);
   return next;
 }

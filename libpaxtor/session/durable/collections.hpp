@@ -133,6 +133,8 @@ public:
   /// The pause for the next instance. It grows if an unrequested turn was `refused`, which
   /// would otherwise end every new instance before its first request.
   [[nodiscard]] back_off pause_after(std::uint64_t now_ms, bool refused) const;
+  /// The same after a failed turn that was not undone. It grows if that turn `comes_again`.
+  [[nodiscard]] back_off pause_after_turn(std::uint64_t now_ms, bool comes_again) const;
 
 private:
   [[nodiscard]] row_refusal check_turn(const std::string& name, std::size_t bytes) const;

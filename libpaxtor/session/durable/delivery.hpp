@@ -16,7 +16,7 @@ namespace paxtor::session {
 
 /// Whether the sender has a handler for the answer. Nodes of different releases send these numbers.
 enum class answer_use : std::uint8_t {
-  /// A sender of 0.3.0 does not say.
+  /// No sender uses it. It is the number that a message without the field has.
   unknown = 0,
   wanted = 1,
   unwanted = 2,
@@ -34,9 +34,9 @@ struct delivery {
     blob body;
     answer_use answer = answer_use::unknown;
     /// C17: the sender has given it up, so it has no body. A receiver that has not run it answers
-    /// with `withdrawn_answer`, and never will. One of 0.3.0 reports a problem instead.
+    /// with `withdrawn_answer`, and never will.
     bool withdrawn = false;
-    /// As in outgoing_message. A host of 0.8.0 neither sends nor reads it.
+    /// As in outgoing_message.
     std::string trace{};
     void fields(auto& archive) {
       archive(id, body, unless_default{answer}, unless_default{withdrawn}, unless_default{trace});
@@ -53,7 +53,7 @@ struct delivery {
   std::uint64_t challenge = 0;
   /// C19: it has only `answered`, and the receiver may leave these to its next save.
   bool can_wait = false;
-  /// The canonical key of the sender, if there are `messages`. A host of 0.4.0 does not tell it.
+  /// The canonical key of the sender, if there are `messages`.
   std::string sender{};
 
   void fields(auto& archive) {
@@ -69,7 +69,6 @@ struct delivery_reply {
   /// Not 0: the delivery may be an old copy. The sender must save, and then send it again.
   std::uint64_t challenge = 0;
   /// C19: the receiver may soon lack room, so it wants to forget these answers at once.
-  /// A host of 0.3.0 neither sets nor reads it.
   bool wants_ack_now = false;
   /// C19: the answers of `delivery::answered` are not gone yet, so the sender must ask again later.
   bool is_pending = false;

@@ -14,7 +14,6 @@ namespace {
 
 /// A key is `~CALLER TARGET NUMBER > OLDEST` and a hint `~CALLER TARGET FIRST < END`, in hex digits
 /// of fixed width and without the spaces. So a node's keys for one singleton sort by their number.
-/// A host of 0.2.0 takes both for ordinary keys.
 struct drawn_text {
   std::uint64_t caller = 0;
   /// 0: the singleton is not known.

@@ -40,8 +40,7 @@ durable_instance::durable_instance(term name, token grant, const registry::cell&
       schema_(settings.schema),
       saved_alarm_ms_(stored.alarm_ms),
       tidy_ms_(stored.tidy_ms),
-      saved_extension_(stored.extension),
-      checks_size_until_ms_(refusal.checks_size_until_ms) {
+      saved_extension_(stored.extension) {
   for (const auto& [part, bytes] : stored.parts) {
     if (part == registry::value_part)
       value_ = bytes;
@@ -50,7 +49,6 @@ durable_instance::durable_instance(term name, token grant, const registry::cell&
   }
   if (!value_.empty() || stored.extension)
     schema_ = std::max<std::uint64_t>(stored.schema, 1);
-  may_extend_ = stored.extension.has_value();
   end_turn();
 }
 
@@ -79,29 +77,18 @@ std::size_t durable_instance::bytes_beside_receipts(const blob& encoded) const {
   return foreign_bytes_ + rows_.table().bytes() + size_of_value(encoded);
 }
 
-std::string durable_instance::check_size(const blob& encoded) const {
-  const auto bytes =
-    may_extend() ? size_of_value(encoded) : bytes_beside_receipts(encoded) + receipts_.bytes();
+std::string durable_instance::check_size(const blob& encoded) {
+  const auto bytes = size_of_value(encoded);
   if (bytes <= registry::max_cell_bytes)
     return {};
-  return "the state would have " + std::to_string(bytes) + " bytes, "
-         + (may_extend() ? ""
-                         : std::to_string(receipts_.bytes()) + " of them for idempotency keys, ")
-         + "but the limit is " + std::to_string(registry::max_cell_bytes)
-         + ": spread it over several singletons"
-         + (may_extend() ? ", or over the rows of a map" : "");
-}
-
-bool durable_instance::may_grow_too_large() const {
-  return checks_size_until_ms_ != 0
-         || registry::is_near_limit(size_of_value(value_),
-                                    bytes_beside_receipts(value_) + receipts_.bytes());
+  return "the state would have " + std::to_string(bytes) + " bytes, but the limit is "
+         + std::to_string(registry::max_cell_bytes)
+         + ": spread it over several singletons, or over the rows of a map";
 }
 
 std::optional<registry::cell_extension> durable_instance::extension() const {
   if (rows_.table().bytes() == 0
-      && (!may_extend()
-          || bytes_beside_receipts(value_) + receipts_.bytes() <= registry::max_cell_bytes))
+      && bytes_beside_receipts(value_) + receipts_.bytes() <= registry::max_cell_bytes)
     return std::nullopt;
   return rows_.extension();
 }
@@ -128,12 +115,12 @@ auto durable_instance::check_key(std::uint64_t now_ms, std::string_view key,
   if ((expires_ms != 0 && now_ms - ahead_ms_ >= expires_ms) || receipts_.is_closed(key))
     return key_status::expired;
   // The last quarter of the room stays free, so that the value can grow.
-  const auto limit = may_extend() ? registry::max_singleton_bytes : registry::max_cell_bytes;
-  // An extended cell always has some, because the request may be one that frees room.
-  const auto room = std::max(limit - std::min(limit, bytes_beside_receipts(value_)),
-                             may_extend() ? registry::max_cell_bytes : 0);
+  const auto limit = registry::max_singleton_bytes;
+  // There is always some, because the request may be one that frees room.
+  const auto room =
+    std::max(limit - std::min(limit, bytes_beside_receipts(value_)), registry::max_cell_bytes);
   // Drawn keys are freed at once, so they get a little of it, and users' keys cannot block them.
-  const auto reserve = may_extend() ? room / 4 + registry::max_cell_bytes : room / 32;
+  const auto reserve = room / 4 + registry::max_cell_bytes;
   const auto most = room / 4 * 3 + (closed ? reserve : 0);
   return receipts_.bytes() > most ? key_status::no_room : key_status::fresh;
 }
@@ -172,8 +159,6 @@ bool durable_instance::admit_repeat(reply_id reply, std::string_view key) {
 // -- time -----------------------------------------------------------------------------------------
 
 void durable_instance::on_started(std::uint64_t now_ms, bool has_alarm_handler) {
-  if (now_ms >= checks_size_until_ms_)
-    checks_size_until_ms_ = 0;
   if (rows_.on_started(now_ms, has_alarm_handler))
     gate_.on_change();
   end_turn();
@@ -262,7 +247,7 @@ void durable_instance::queue_save(std::uint64_t now_ms, const blob& encoded) {
   rows_.tick(now_ms, ahead_ms_);
   saved_extension_ = extension();
   // Only an extended save may erase so much. The next one then removes the extension.
-  if (!saved_extension_ && may_extend_
+  if (!saved_extension_
       && sum_of_parts(command.parts, registry::part_size) > registry::max_cell_bytes)
     saved_extension_.emplace();
   command.extension = saved_extension_;
@@ -301,8 +286,7 @@ std::vector<reply_id> durable_instance::on_saved(index version) {
 }
 
 after_refusal durable_instance::pause_after_refusal(std::uint64_t now_ms, errc code) const {
-  return {rows_.pause_after(now_ms, code_for_callers(code) != errc::outcome_unknown),
-          code == errc::invalid ? now_ms + settings_.checks_size_for_ms : checks_size_until_ms_};
+  return {rows_.pause_after(now_ms, code_for_callers(code) != errc::outcome_unknown)};
 }
 
 errc durable_instance::code_for_callers(errc code) {

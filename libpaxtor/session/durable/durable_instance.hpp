@@ -40,7 +40,7 @@ public:
   enum class key_status : std::uint8_t {
     fresh,    ///< run its handler
     repeated, ///< do not run it: reply with `reply_of`, through `admit_repeat`
-    reused,   ///< a different request has had its key: refuse it, or treat it as repeated
+    reused,   ///< a different request has had its key: refuse it
     no_room,  ///< refuse it as overloaded
     expired,  ///< refuse it: it may have run, and its receipt be gone
     invalid,  ///< the key is empty or too long
@@ -52,8 +52,6 @@ public:
 
   [[nodiscard]] const term& name() const { return name_; }
   [[nodiscard]] const durable_settings& settings() const { return settings_; }
-  /// As of the last save that was taken.
-  [[nodiscard]] bool is_extended() const { return saved_extension_.has_value(); }
   /// The value of the last save that was taken, and its schema. Empty: there is none.
   [[nodiscard]] const blob& value() const { return value_; }
   [[nodiscard]] std::uint64_t schema() const { return schema_; }
@@ -68,12 +66,8 @@ public:
   void undo_turn();
 
   // -- sizes (C7, C11) ----------------------------------------------------------------------------
-  /// The cluster's feature level has extended cells, so receipts may take more than 1 MiB.
-  void allow_extension() { may_extend_ = true; }
   /// Why a save with this value would be refused. Empty: it fits.
-  [[nodiscard]] std::string check_size(const blob& encoded) const;
-  /// The cell is near its limit, or the instance before this one has exceeded it.
-  [[nodiscard]] bool may_grow_too_large() const;
+  [[nodiscard]] static std::string check_size(const blob& encoded);
   /// So many saves are queued that it should take no more turns.
   [[nodiscard]] bool is_backlogged() const { return queued_bytes_ >= settings_.max_queued_bytes; }
 
@@ -156,7 +150,6 @@ public:
   [[nodiscard]] bool closing() const { return closing_; }
 
 private:
-  [[nodiscard]] bool may_extend() const { return may_extend_ || rows_.table().bytes() > 0; }
   [[nodiscard]] std::optional<registry::cell_extension> extension() const;
   void tell_progress();
   [[nodiscard]] std::size_t bytes_beside_receipts(const blob& encoded) const;
@@ -171,7 +164,6 @@ private:
   std::list<registry::save> queued_;
   std::size_t queued_bytes_ = 0;
   bool has_open_save_ = false;
-  bool may_extend_ = false;
   index version_;
   blob value_;
   std::uint64_t schema_;
@@ -189,8 +181,6 @@ private:
   /// How far the host's clock is ahead of the cluster's time, or behind it. One of them is 0.
   std::uint64_t ahead_ms_ = 0;
   std::uint64_t behind_ms_ = 0;
-  /// As in `after_refusal`. 0 if the instance has started later.
-  std::uint64_t checks_size_until_ms_;
 };
 
 } // namespace paxtor::session

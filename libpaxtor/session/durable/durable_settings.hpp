@@ -21,14 +21,11 @@ struct durable_settings {
   std::uint64_t schema = 1;
   /// How long an idempotency key is remembered.
   std::uint64_t remember_ms = 3'600'000;
-  /// As durable_options::transactional and refuse_reused_keys.
-  bool transactional = false;
-  bool refuses_reused_keys = false;
+  /// As durable_options::transactional.
+  bool transactional = true;
   /// The pauses of an alarm whose handler fails, and those of `after_refusal`.
   back_off_limits alarm_pauses{1000, 300'000};
   back_off_limits refusal_pauses{1000, 30'000};
-  /// For so long after a value was too large, new instances check each turn's size.
-  std::uint64_t checks_size_for_ms = 300'000;
   /// The leader starts a singleton for its alarm by its own clock, which may be so far ahead
   /// before operators get a warning.
   std::uint64_t clock_tolerance_ms = 5000;

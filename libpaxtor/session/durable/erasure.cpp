@@ -77,11 +77,6 @@ auto erasure::on_reply(time_point now, const registry::report& reply) -> step {
     case phase::ending:
       return await_end(std::get<std::optional<singleton_report>>(reply));
     case phase::last_erase:
-      if (const auto* told = std::get_if<control_report>(&reply);
-          told != nullptr && told->singleton && told->singleton->session != 0 && risk_.empty()
-          && version_ != 0 && limits_.level >= registry::extended_cells_level)
-        risk_ = "it was running, and the feature level is below 4 (paxtor members raise-level)";
-      break;
     case phase::erasing:
       break;
   }
@@ -170,14 +165,13 @@ auto erasure::next_sender() -> step {
 }
 
 auto erasure::end_pass() -> step {
-  const bool can_hold = stops() && limits_.level >= registry::hold_level;
   // The instance may be about to answer other senders than the one that has failed.
   if (!risk_.empty())
-    return can_hold && !has_held_ && now_ < limits_.instance_until ? hold() : erase_anyway(risk_);
+    return stops() && !has_held_ && now_ < limits_.instance_until ? hold() : erase_anyway(risk_);
   auto exact = erase_;
   auto& if_version = stops() ? std::get<registry::control>(exact).if_version
                              : std::get<registry::save>(exact).if_version;
-  if (if_version || (stops() && !can_hold))
+  if (if_version)
     return ask(phase::last_erase, erase_);
   if_version = version_;
   return ask(phase::erasing, std::move(exact));

@@ -29,7 +29,7 @@ struct message_order {
     /// Erases them, and tells nobody.
     erase = 3,
     /// Their receiver has run them, and is about to be erased. They take over its `answers`, so
-    /// that they are not sent again. A host of 0.4.0 refuses it.
+    /// that they are not sent again.
     keep_answers = 4,
   };
 

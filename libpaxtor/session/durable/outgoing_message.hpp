@@ -36,7 +36,7 @@ struct outgoing_message {
   /// The outbox sets these two. An answered message stays until its receiver has been told so.
   std::string id{};
   bool answered = false;
-  // A host of 0.3.0 ignores the rest.
+  // A row that 0.3.0 has saved ends here.
   /// The types in `body`, for people.
   std::string types{};
   /// The sender withdraws it at this time of day. 0: never.
@@ -45,12 +45,12 @@ struct outgoing_message {
   withdrawal withdrawn = withdrawal::none;
   /// Why a recent try has failed, for people. The messages behind it have none.
   std::string error{};
-  // A host of 0.4.0 ignores the rest.
+  // A row that 0.4.0 has saved ends here.
   /// It comes from an import. It may have run since the export, and its receiver have forgotten it.
   bool is_imported = false;
   /// Its receiver's answer, which an operator has moved here before erasing that receiver.
   std::optional<blob> answer{};
-  // A host of 0.8.0 ignores the rest.
+  // A row that 0.8.0 has saved ends here.
   /// The traceparent of the handler that has sent it. Empty: none.
   std::string trace{};
 

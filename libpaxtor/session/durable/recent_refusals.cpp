@@ -8,8 +8,7 @@ namespace paxtor::session {
 void recent_refusals::remember(const term& name, const after_refusal& next) {
   const auto key = registry::key_number(name);
   by_key_.erase(key);
-  if ((next.pause.length_ms() == 0 && next.checks_size_until_ms == 0)
-      || canary("REFUSED_ALARM_RUNS_AT_ONCE"))
+  if (next.pause.length_ms() == 0 || canary("REFUSED_ALARM_RUNS_AT_ONCE"))
     return;
   if (by_key_.size() >= max_kept) {
     // The neighbour of a hash is as good as a random one.

@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// What an instance whose save was refused hands to the next one on its node (C5, C13).
+/// What an instance that has failed hands to the next one on its node (C5, C13).
 
 #include <cstddef>
 #include <cstdint>
@@ -15,12 +15,10 @@ namespace paxtor::session {
 struct after_refusal {
   /// Holds back all alarms, durable messages and jobs.
   back_off pause{};
-  /// A value was too large. An instance that starts before this time checks each turn's size.
-  std::uint64_t checks_size_until_ms = 0;
 };
 
-/// An instance ends when its save is refused. If an alarm's changes are the cause, every new
-/// instance would run that alarm first and end too, so the singleton would answer nothing.
+/// An instance ends when its save is refused, or a failed turn is not undone. If an alarm is the
+/// cause, every new instance would run it first and end too, so the singleton would answer nothing.
 ///
 /// An entry that is lost costs one more instance. So keys are kept as hashes, and their number is
 /// bounded.

@@ -46,7 +46,7 @@ struct turn_failure {
     /// A call of the handler was refused, or the value that it has left cannot be saved.
     limit,
     no_handler,
-    /// The handler of a transactional type has thrown an application's error, which is its answer.
+    /// The handler has thrown an application's error, which is its answer.
     refusal,
     /// C21: the handler of a call cannot answer yet. Only the runner makes this kind.
     not_yet,
@@ -112,8 +112,6 @@ struct call_result {
   struct repeated {
     /// None: the first reply was not kept.
     std::optional<blob> reply;
-    /// The first call with this key was a different one, and the type does not refuse that.
-    bool differs = false;
   };
   /// The turn was not undone, so the instance ends. The driver sends no reply.
   struct instance_ends {};
@@ -150,8 +148,6 @@ struct clock_reading {
   /// The host's time of day, and the cluster's. The second is 0 if it is not known.
   std::uint64_t now_ms = 0;
   std::uint64_t cluster_ms = 0;
-  /// The cluster's feature level.
-  std::uint64_t level = 0;
 };
 
 /// The actor, or the simulator. It keeps the user's value and runs the user's code, and decides
@@ -206,9 +202,11 @@ public:
   [[nodiscard]] virtual std::optional<problem> send_try(const outbox::attempt& next) = 0;
   /// True: the job of a try has waited for a thread. It will not begin, and its try is over.
   [[nodiscard]] virtual bool recall_job(const std::string& id) = 0;
-  /// Each failed turn leads to one of these two. After the second, the instance must end.
+  /// Each failed turn leads to one of these two. After the second, the instance must end, and
+  /// the node's next instance begins with `next`.
   virtual void on_turn_undone(turn_cause cause, const turn_failure& failure) = 0;
-  virtual void on_fatal_turn(turn_cause cause, const turn_failure& failure) = 0;
+  virtual void on_fatal_turn(turn_cause cause, const turn_failure& failure,
+                             const after_refusal& next) = 0;
   /// The memory is ahead of the cell for good, so the instance must end. All callers that wait get
   /// `code`, and the node's next instance begins with `next`.
   virtual void on_save_refused(errc code, const std::string& why, const after_refusal& next) = 0;

@@ -21,20 +21,10 @@ constexpr std::chrono::milliseconds last_sends_after_erase{3000};
 
 constexpr const char* too_many_saves = "too many of its saves are waiting";
 
-/// True for the turns that are undone after any failure, also if the type is not transactional.
-bool is_always_undone(turn_cause cause) {
-  return cause == turn_cause::json_call || cause == turn_cause::durable_message
-         || cause == turn_cause::answer || cause == turn_cause::alarm;
-}
-
-/// False: the instance ends, as programs of 0.3.0 expect. They may keep variables beside their
-/// state, which only a new instance brings back in line with it.
-bool is_undone(const durable_settings& settings, turn_cause cause, turn_failure::kind failure) {
-  if (settings.transactional && !canary("FAILED_TURN_ENDS_INSTANCE"))
-    return true;
-  const bool is_message = cause == turn_cause::request || cause == turn_cause::one_way_message;
-  return is_always_undone(cause) || (is_message && failure != turn_failure::kind::exception)
-         || canary("OLD_PROGRAMS_ARE_UNDONE");
+/// False: the instance ends. A turn without a handler is no failure of the user's code.
+bool is_undone(const durable_settings& settings, turn_failure::kind failure) {
+  return (settings.transactional && !canary("FAILED_TURN_ENDS_INSTANCE"))
+         || failure == turn_failure::kind::no_handler;
 }
 
 /// What the sender of a durable message gets of the handler's answer. Nobody reads the value of a
@@ -61,18 +51,14 @@ turn_runner::turn_scope::~turn_scope() {
 std::uint64_t turn_runner::read_clocks() {
   const auto clocks = driver_->read_clocks();
   instance_.on_clocks_read(clocks.now_ms, clocks.cluster_ms);
-  level_ = clocks.level;
-  if (clocks.level >= registry::extended_cells_level)
-    instance_.allow_extension();
   return clocks.now_ms;
 }
 
 // -- for the user's code --------------------------------------------------------------------------
 
 std::optional<problem> turn_runner::on_not_yet() {
-  // Other types cannot undo every turn.
   if (!instance_.settings().transactional)
-    return problem{"not_yet needs durable_options::transactional: set it for this type"};
+    return problem{"not_yet undoes its handler: remove `transactional = false` from this type"};
   if (!turn_ || (turn_->cause != turn_cause::request && turn_->cause != turn_cause::json_call))
     return problem{"only the handler of a request or a call can say not_yet: keep this work in "
                    "the state, and do it in the handler that makes it possible"};
@@ -90,7 +76,7 @@ void turn_runner::on_edit() {
 auto turn_runner::keep_value() -> value_before {
   if (!instance_.edited() || canary("UNDO_DROPS_EARLIER_EDITS"))
     return as_saved{};
-  if (encoded_ || turn_->keeps_value)
+  if (encoded_ || instance_.settings().transactional)
     if (const auto value = encoded_value())
       return *value;
   return not_kept{};
@@ -101,12 +87,6 @@ void turn_runner::on_erase() {
   encoded_ = blob{};
   has_erased_ = true;
   rows().erase_user_data();
-}
-
-void turn_runner::use_rows() {
-  uses_rows_ = true;
-  if (turn_)
-    turn_->keeps_value = true;
 }
 
 void turn_runner::on_row_written() {
@@ -131,7 +111,7 @@ std::optional<call_refusal> turn_runner::refusal_of(turn_cause cause) const {
   return std::nullopt;
 }
 
-// A receipt has the key as it was sent, so a host of 0.3.0 finds it for an unchanged repeat.
+// A receipt has the key as it was sent, with or without quotes.
 std::optional<std::string> turn_runner::other_known_spelling(const incoming_call& call) const {
   const auto& sent = call.key->text;
   // No JSON call has a drawn key, in either spelling.
@@ -170,7 +150,6 @@ std::optional<call_result> turn_runner::recognise(const incoming_call& call, std
   const auto& text = other ? *other : key.text;
   if (other)
     found = instance_.check_key(now_ms, text, key.expires_ms, key.request);
-  const auto& settings = instance_.settings();
   switch (found) {
     case status::fresh:
       return std::nullopt;
@@ -181,14 +160,13 @@ std::optional<call_result> turn_runner::recognise(const incoming_call& call, std
     case status::invalid:
       return refuse(call_refusal::invalid_key);
     case status::reused:
-      if ((is_json || settings.transactional || settings.refuses_reused_keys)
-          && !canary("REUSED_KEY_IS_REPEATED"))
+      if (!canary("REUSED_KEY_IS_REPEATED"))
         return refuse(call_refusal::reused_key);
       break;
     case status::repeated:
       break;
   }
-  call_result repeat{call_result::repeated{instance_.reply_of(text), found == status::reused}};
+  call_result repeat{call_result::repeated{instance_.reply_of(text)}};
   if (const reply_id id{++last_reply_}; !instance_.admit_repeat(id, text))
     repeat.held = id;
   return repeat;
@@ -209,21 +187,16 @@ void turn_runner::make_room_in_save() {
 void turn_runner::begin_turn(turn_cause cause) {
   make_room_in_save();
   driver_->keep_requests();
-  turn_ = open_turn{is_always_undone(cause) || uses_rows_ || checks_size(), new_actions_.size(),
-                    cause, changes_};
-}
-
-bool turn_runner::checks_size() const {
-  return (instance_.settings().transactional && !canary("LARGE_VALUE_ENDS_INSTANCE"))
-         || instance_.may_grow_too_large();
+  turn_ = open_turn{new_actions_.size(), cause, changes_};
 }
 
 turn_result turn_runner::check_value() {
-  if (std::holds_alternative<not_edited>(turn_->before) || !checks_size())
+  // Without an undo, it is enough that the save checks the value.
+  if (std::holds_alternative<not_edited>(turn_->before) || !instance_.settings().transactional
+      || canary("LARGE_VALUE_ENDS_INSTANCE"))
     return std::nullopt;
-  (void)read_clocks();
   const auto value = encoded_value();
-  auto why = value ? instance_.check_size(*value) : value.why();
+  auto why = value ? durable_instance::check_size(*value) : value.why();
   if (why.empty())
     return std::nullopt;
   return turn_failure{turn_failure::kind::limit, std::move(why), errc::invalid};
@@ -232,15 +205,17 @@ turn_result turn_runner::check_value() {
 turn_result turn_runner::run_turn(turn_cause cause, const std::function<turn_result()>& code) {
   begin_turn(cause);
   auto failure = code();
-  // Otherwise the save is refused, which tells the callers that nothing has changed.
-  if (!failure && is_undone(instance_.settings(), cause, turn_failure::kind::limit))
+  if (!failure)
     failure = check_value();
-  if (failure && is_undone(instance_.settings(), cause, failure->what) && undo_turn()) {
+  if (failure && is_undone(instance_.settings(), failure->what) && undo_turn()) {
     if (failure->what != turn_failure::kind::not_yet)
       driver_->on_turn_undone(cause, *failure);
   } else if (failure) {
     phase_ = failed{};
-    driver_->on_fatal_turn(cause, *failure);
+    // Every new instance would run these first, and end before it has answered a request.
+    const bool comes_again = (cause == turn_cause::alarm || cause == turn_cause::answer)
+                             && !canary("FATAL_ALARM_RUNS_AT_ONCE");
+    driver_->on_fatal_turn(cause, *failure, {rows().pause_after_turn(read_clocks(), comes_again)});
   }
   // Its rows stay open, so that a receipt or an answer is saved together with them.
   turn_.reset();
@@ -260,8 +235,8 @@ bool turn_runner::undo_turn() {
   for (; new_actions_.size() > turn_->earlier_actions && !canary("FAILED_TURN_KEEPS_ACTIONS");
        new_actions_.pop_back())
     driver_->drop_action(new_actions_.back());
-  // A `.then` would go on with what its handler has begun. Programs of 0.3.0 may rely on that.
-  if (instance_.settings().transactional && !canary("FAILED_TURN_KEEPS_THEN"))
+  // A `.then` would go on with what its handler has begun.
+  if (!canary("FAILED_TURN_KEEPS_THEN"))
     driver_->drop_requests();
   instance_.undo_turn();
   changes_ = turn_->earlier_changes;
@@ -383,14 +358,17 @@ result<blob> turn_runner::run_message(const delivery::message& message) {
   // A message whose sender does not listen would be lost, so that one waits for room.
   const bool has_listener =
     message.answer == answer_use::wanted || canary("LIMIT_DROPS_ONE_WAY_MESSAGE");
-  if (failure->what == turn_failure::kind::limit && instance_.settings().transactional
-      && has_listener && !has_failed() && !canary("LIMIT_BLOCKS_DURABLE_REQUEST"))
+  if (failure->what == turn_failure::kind::limit && has_listener && !has_failed()
+      && !canary("LIMIT_BLOCKS_DURABLE_REQUEST"))
     return driver_->pack_refusal(*failure);
   return problem{"its receiver failed: " + failure->why};
 }
 
 std::optional<problem> turn_runner::run_outcome(const outgoing_message& message,
                                                 message_outcome outcome, const blob& answer) {
+  // An earlier answer of the same reply may have left the value half changed.
+  if (has_failed())
+    return problem{"its sender has ended"};
   const auto code = [&] {
     return outcome == message_outcome::answer
              ? driver_->run_answer(message, answer)
@@ -448,9 +426,6 @@ void turn_runner::give_up_messages(std::uint64_t now_ms) {
 }
 
 void turn_runner::save_errors() {
-  // Without a credit, a full quota would refuse the save and so end the instance.
-  if (level_ < registry::save_credit_level)
-    return;
   const turn_scope scope{*this};
   while (is_running() && !instance_.is_backlogged() && rows().save_next_error())
     make_room_in_save();

@@ -25,7 +25,8 @@ namespace paxtor::session {
 /// 1. Admit: an instance that closes, or has too many saves waiting, refuses it.
 /// 2. Recognise a repeat, by its receipt or by the inbox.
 /// 3. Run the user's code.
-/// 4. Commit its changes to the next save, or undo them.
+/// 4. Commit its changes to the next save, or undo them. A type that is not transactional ends its
+///    instance in place of the undo.
 /// 5. Hold the answer until that save is committed.
 ///
 /// The driver calls `on_started` after the actor's function. It calls `settle` soon after that and
@@ -50,8 +51,6 @@ public:
   /// Call it before the value is reset. It erases the maps, the alarms and the tag.
   void on_erase();
   [[nodiscard]] collections& rows() { return instance_.rows(); }
-  /// The user's code may reach a limit of the rows from now on.
-  void use_rows();
   /// A row of a map has the schema of this build's saves. The cell needs it too, to keep older
   /// hosts away.
   void on_row_written();
@@ -129,8 +128,6 @@ private:
   using value_before = std::variant<not_edited, as_saved, blob, not_kept>;
 
   struct open_turn {
-    /// It keeps a value with unsaved edits before it edits that too.
-    bool keeps_value = false;
     std::size_t earlier_actions = 0;
     turn_cause cause = turn_cause::request;
     std::uint64_t earlier_changes = 0;
@@ -165,7 +162,6 @@ private:
   void make_room_in_save();
   void begin_turn(turn_cause cause);
   [[nodiscard]] value_before keep_value();
-  [[nodiscard]] bool checks_size() const;
   [[nodiscard]] turn_result check_value();
   /// False: the value cannot be brought back.
   [[nodiscard]] bool undo_turn();
@@ -193,10 +189,8 @@ private:
   std::optional<open_turn> turn_;
   /// The value, if it was encoded after its last edit.
   std::optional<blob> encoded_;
-  std::uint64_t level_ = 0;
   std::uint64_t changes_ = 0;
   bool has_erased_ = false;
-  bool uses_rows_ = instance_.is_extended();
   /// Actions whose turn has not reached the gate yet, and those that wait in it.
   std::vector<reply_id> new_actions_;
   std::set<reply_id> held_actions_;

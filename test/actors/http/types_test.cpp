@@ -105,10 +105,13 @@ TEST_CASE("http, types: the metrics count requests, errors, saves, alarms and pa
   REQUIRE(eventually([&] { return metric("running") == 0; }));
   CHECK(metric("passivations_total") == 1);
 
-  // An exception ends the instance, which is no passivation.
+  // An exception is an error, and the instance goes on.
   CHECK_FALSE(wait<int>(self->request(a.api.name(1, "till"), patience, hang_atom::value, -1)).ok());
   CHECK(metric("errors_total") == 2);
-  CHECK(eventually([&] { return metric("starts_total") == 2 && metric("running") == 0; }));
+  CHECK(eventually([&] { return metric("starts_total") == 2 && metric("running") == 1; }));
+  // An instance that is killed is not passivated.
+  caf::anon_send_exit(a.api.name(1, "till"), caf::exit_reason::kill);
+  CHECK(eventually([&] { return metric("running") == 0; }));
   CHECK(metric("passivations_total") == 1);
   // No handler takes this one.
   CHECK_FALSE(wait<int>(self->request(a.api.name(2, "till"), patience, where_atom::value)).ok());

@@ -89,9 +89,9 @@ struct queues {
           options.http_calls = true;
           if (options.name == "v1")
             return;
-          paxtor::durable_options type{.idle = idle, .transactional = true};
+          paxtor::durable_options type{.idle = idle};
           paxtor::add_durable_type(config, "sender", sender, type);
-          paxtor::add_durable_type(config, "old", queue);
+          paxtor::add_durable_type(config, "no-undo", queue, {.transactional = false});
           type.calls = {{"put", json_call<void(inc_atom, int)>},
                         {"take", json_call<int(caf::get_atom)>},
                         {"size", json_call<int(caf::ok_atom, int)>}};
@@ -363,9 +363,9 @@ TEST_CASE_FIXTURE(queues, "C21: callers that cannot wait hear what to do") {
   CHECK(paxtor::code_of(plain.error()) == errc::busy);
   CHECK(paxtor::describe(plain.error()).find("request_once") != std::string::npos);
 
-  const auto old = node->request_once<int>(node->cluster().name("o", "old"), caf::ok_atom_v, 1);
-  CHECK(paxtor::code_of(old.error()) == errc::invalid);
-  CHECK(paxtor::describe(old.error()).find("transactional") != std::string::npos);
+  const auto no_undo =
+    node->request_once<int>(node->cluster().name("o", "no-undo"), caf::ok_atom_v, 1);
+  CHECK(paxtor::describe(no_undo.error()).find("`transactional = false`") != std::string::npos);
 
   const auto durable_sender = node->cluster().name("s", "sender");
   REQUIRE(node->request_once<void>(durable_sender, inc_atom::value));
