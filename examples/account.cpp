@@ -2,7 +2,7 @@
 /// The program of docs/guide/state.md. It hosts the accounts of account.hpp, or pays into one. It
 /// compiles with CAF 1.1 and 0.17.6.
 ///
-/// Alone, as a cluster of one: account --paxtor.alone --deposit=500
+/// Alone, as a cluster of one: account --paxtor.alone --paxtor.data-dir=data --deposit=500
 /// With PAXTOR_VOTERS set, some hosts and a caller:
 ///   account --role=host --paxtor.listen=127.0.0.1:0 &
 ///   account --who=alice --deposit=500 --times=3

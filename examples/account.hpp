@@ -48,8 +48,7 @@ private:
 };
 
 inline void add_accounts(caf::actor_system_config& config) {
-  paxtor::add_durable_type(config, "account", paxtor::durable_class<account, balance>{},
-                           {.transactional = true});
+  paxtor::add_durable_type(config, "account", paxtor::durable_class<account, balance>{});
 }
 
 } // namespace bank

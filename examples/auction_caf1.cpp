@@ -2,7 +2,7 @@
 /// Live auctions for CAF 1.x. Each lot is a durable singleton. A WebSocket client of ws://HOST/LOT
 /// sends bids as numbers, and gets the highest bid whenever that changes.
 ///
-/// Alone, as host and gateway: auction_caf1 --paxtor.alone --port=8080
+/// Alone, as host and gateway: auction_caf1 --paxtor.alone --paxtor.data-dir=data --port=8080
 
 #include <charconv>
 #include <chrono>
@@ -116,8 +116,7 @@ struct config : caf::actor_system_config {
       .add<std::uint16_t>("port", "serve WebSocket clients on this port of loopback")
       .add<caf::timespan>("idle", "passivate a lot after this time without a message");
     paxtor::load(*this);
-    paxtor::add_durable_type(*this, "lot", paxtor::durable_class<lot_state, std::int64_t>{},
-                             {.transactional = true});
+    paxtor::add_durable_type(*this, "lot", paxtor::durable_class<lot_state, std::int64_t>{});
   }
 };
 

@@ -24,7 +24,7 @@ caf::behavior durable_counter(paxtor::durable<int>* self) {
 struct config : caf::actor_system_config {
   config() {
     paxtor::load(*this);
-    paxtor::add_durable_type(*this, "durable-counter", durable_counter, {.transactional = true});
+    paxtor::add_durable_type(*this, "durable-counter", durable_counter);
   }
 };
 

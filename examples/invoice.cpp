@@ -1,7 +1,7 @@
 /// \file
 /// Hosts the invoices of invoice.hpp and sends one bill. Its reminder follows after 5 s.
 ///
-/// Alone, as a cluster of one: invoice --paxtor.alone
+/// Alone, as a cluster of one: invoice --paxtor.alone --paxtor.data-dir=data
 
 #include "invoice.hpp"
 

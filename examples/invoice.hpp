@@ -54,7 +54,6 @@ inline invoice_actor::behavior_type invoice(paxtor::durable<invoice_state>* self
 struct invoice_config : caf::actor_system_config {
   invoice_config() {
     paxtor::load(*this);
-    paxtor::add_durable_type(*this, "invoice", invoice,
-                             {.idle = 1s, .jobs = {{"remind", remind}}, .transactional = true});
+    paxtor::add_durable_type(*this, "invoice", invoice, {.idle = 1s, .jobs = {{"remind", remind}}});
   }
 };

@@ -177,11 +177,9 @@ inline void add_shop(caf::actor_system_config& config, const payment_service& pa
                             .job_threads = 4,
                             .calls = {{"buy", paxtor::json_call<std::string(purchase)>},
                                       {"status", paxtor::json_call<std::string(caf::get_atom)>},
-                                      {"outcome", paxtor::json_call<std::string(outcome_atom)>}},
-                            .transactional = true});
-  paxtor::add_durable_type(
-    config, "event", event,
-    {.calls = {{"sales", paxtor::json_call<sales(caf::get_atom)>}}, .transactional = true});
+                                      {"outcome", paxtor::json_call<std::string(outcome_atom)>}}});
+  paxtor::add_durable_type(config, "event", event,
+                           {.calls = {{"sales", paxtor::json_call<sales(caf::get_atom)>}}});
 }
 
 } // namespace shop

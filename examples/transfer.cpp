@@ -45,7 +45,7 @@ caf::behavior bank(paxtor::durable<account>* self) {
 void configure(caf::actor_system_config& config, paxtor::node_options& options) {
   options.capacity = 1;
   if (options.name != "v1")
-    paxtor::add_durable_type(config, "account", bank, {.transactional = true});
+    paxtor::add_durable_type(config, "account", bank);
 }
 
 template <class... Args>

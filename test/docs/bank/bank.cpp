@@ -66,9 +66,8 @@ struct config : caf::actor_system_config {
   config() {
     paxtor::load(*this);
     for (const char* type : {"account", "trader"})
-      paxtor::add_durable_type(*this, type, bank,
-                               {.calls = {{"order", paxtor::json_call<std::int64_t(std::string)>}},
-                                .transactional = true});
+      paxtor::add_durable_type(
+        *this, type, bank, {.calls = {{"order", paxtor::json_call<std::int64_t(std::string)>}}});
   }
 };
 

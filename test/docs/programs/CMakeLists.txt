@@ -22,7 +22,7 @@ endforeach()
 add_test(NAME "examples: shop --help" COMMAND example-shop --help)
 add_test(NAME "examples: tickets" COMMAND example-tickets --paxtor.alone)
 add_test(NAME "examples: invoice"
-         COMMAND bash -c [[grep -q 'reminding ann@example.org' <(exec "$0" --paxtor.alone) && kill $!]]
+         COMMAND bash -c [[grep -q 'reminding ann@example.org' <(exec "$0" --paxtor.alone --paxtor.memory) && kill $!]]
                  $<TARGET_FILE:example-invoice>)
 if(TARGET example-service_caf1)
   add_test(NAME "examples: service_caf1"

@@ -95,10 +95,10 @@ struct deployment {
   void configure(caf::actor_system_config& config, const std::string& node) const {
     if (upgraded.contains(node)) {
       paxtor::testing::use_release(config, "release2");
-      paxtor::add_durable_type(config, "office", release2::make_office, {.transactional = true});
+      paxtor::add_durable_type(config, "office", release2::make_office);
     } else {
       paxtor::testing::use_release(config, "release1");
-      paxtor::add_durable_type(config, "office", release1::make_office, {.transactional = true});
+      paxtor::add_durable_type(config, "office", release1::make_office);
     }
   }
 
@@ -170,7 +170,6 @@ TEST_CASE_FIXTURE(deployment, "a singleton that a new caller starts goes to a ne
 struct single_host {
   template <class Function>
   void install(Function function, paxtor::durable_options options = {}) {
-    options.transactional = true;
     add_type = [=](auto& config) { paxtor::add_durable_type(config, "till", function, options); };
     cluster.node("n1").restart();
   }

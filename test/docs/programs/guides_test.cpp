@@ -171,16 +171,15 @@ void configure(caf::actor_system_config& config, paxtor::node_options& options) 
   paxtor::add_actor_type(config, "meter", meter);
   paxtor::add_actor_type(config, "scheduler", scheduler);
   paxtor::add_actor_type(config, "batch", batch);
-  paxtor::add_durable_type(config, "shelf", shelf, {.transactional = true});
-  paxtor::add_durable_type(config, "basket", basket, {.transactional = true});
-  paxtor::add_durable_type(config, "payment", payment,
-                           {.jobs = {{"charge", charge}}, .transactional = true});
+  paxtor::add_durable_type(config, "shelf", shelf);
+  paxtor::add_durable_type(config, "basket", basket);
+  paxtor::add_durable_type(config, "payment", payment, {.jobs = {{"charge", charge}}});
   const auto client = std::make_shared<const std::string>("database");
   const auto make_depot = [client](paxtor::durable<stock>* self) {
     return paxtor::durable_class<depot, stock, client_ptr>{}(self, client);
   };
-  paxtor::add_durable_type(config, "depot", make_depot, {.transactional = true});
-  paxtor::add_durable_type(config, "payer", payer, {.transactional = true});
+  paxtor::add_durable_type(config, "depot", make_depot);
+  paxtor::add_durable_type(config, "payer", payer);
 #ifdef CAF_VERSION_MAJOR
   paxtor::add_actor_type(config, "exporter", exporter);
 #endif

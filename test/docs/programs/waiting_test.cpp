@@ -52,10 +52,9 @@ void poll(caf::event_based_actor* self, const caf::actor& queue, const result_pr
 }
 
 void configure(caf::actor_system_config& config, paxtor::node_options& /*options*/) {
-  paxtor::add_durable_type(
-    config, "builds", build_queue,
-    {.calls = {{"take", paxtor::json_call<std::string(caf::get_atom)>}}, .transactional = true});
-  paxtor::add_durable_type(config, "echo", echo_trace, {.transactional = true});
+  paxtor::add_durable_type(config, "builds", build_queue,
+                           {.calls = {{"take", paxtor::json_call<std::string(caf::get_atom)>}}});
+  paxtor::add_durable_type(config, "echo", echo_trace);
 }
 
 } // namespace
