@@ -102,8 +102,8 @@ void agent_actor::begin_with(const begin& what) {
     answer(turn.now, node_->names());
   });
   const auto now = boot_now();
-  node_.emplace(session::node_setup{setup_.info, setup_.leases}, *host_links_,
-                generator{setup_.seed}, now);
+  node_.emplace(session::node_setup{.info = setup_.info, .leases = setup_.leases, .level = 0},
+                *host_links_, generator{setup_.seed}, now);
   agent().time_of_day_is(now, setup_.clock->now_ms());
   refuse_others([this] { ++bad_frames_; });
   become(caf::behavior{requests().or_else(network()).or_else(local())});
@@ -145,6 +145,10 @@ caf::message_handler agent_actor::network() {
       // L5: a majority of the voters that this node was given say so.
       node_->on_cluster(cluster_id{id});
       setup_.progress->formed();
+    },
+    [this](const session::level_applied& news) {
+      input turn{this};
+      agent().level_is(turn.now, news.level);
     },
     [this](net::hindered_atom, const std::string& why) { setup_.progress->hindered(why); },
     [this](net::replaced_atom, const std::string& why) {
@@ -363,7 +367,6 @@ void agent_actor::take(const session::completion& what) {
 }
 
 void agent_actor::take(session::save_result& outcome) {
-  tell_host_level();
   const auto saver = savers_.extract(outcome.instance);
   const auto& [address, slot] = saver.mapped();
   slot->outcome = std::move(outcome);
@@ -374,19 +377,12 @@ void agent_actor::take(session::save_result& outcome) {
   const net::guest last{std::move(instance)};
 }
 
-void agent_actor::tell_host_level() {
-  if (std::exchange(host_level_, agent().level()) != agent().level())
-    send(host_, level_atom::value, host_level_);
-}
-
 void agent_actor::take(session::load_result& outcome) {
-  tell_host_level();
   send(host_, std::move(outcome));
 }
 
 void agent_actor::take(const registry::start_singleton& what) {
   setup_.dog->keys().add_singleton(what.name, what.grant);
-  tell_host_level();
   send(host_, what);
 }
 

@@ -151,7 +151,6 @@ private:
   void take(const session::session_left& what);
   void take(const session::settings_ignored& notice);
   void take(session::save_result& outcome);
-  void tell_host_level();
   void take(session::load_result& outcome);
   void link_changed(time_point now, const session::hello_frame& hello, bool up);
   void frame(time_point now, const std::string& bytes);
@@ -208,8 +207,6 @@ private:
   std::map<local_actor_id, std::pair<caf::actor_addr, std::shared_ptr<save_slot>>> savers_;
   /// Of the instances whose saves one flush has completed.
   net::wake_batch wakes_{home_system()};
-  /// The feature level that the host was told last.
-  std::uint64_t host_level_ = 0;
   caf::actor hub_;
   caf::actor host_;
   caf::actor voter_;

@@ -141,7 +141,7 @@ caf::result<caf::message> agent_actor::on_call(time_point now, const detail::cal
   }
   if (call.erases) {
     const auto errand = spawn_erase_errand(caf::actor_cast<caf::actor>(ctrl()), setup_.names, log_,
-                                           call, agent().level(), patience_for(call.deadline));
+                                           call, patience_for(call.deadline));
     make_response_promise().delegate(errand, erase_atom::value);
     return caf::delegated<caf::message>{};
   }

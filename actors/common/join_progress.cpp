@@ -7,7 +7,7 @@
 
 #include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/base/text.hpp"
-#include "libpaxtor/session/join/hellos.hpp"
+#include "libpaxtor/session/join/old_releases.hpp"
 #include "net/transport/tls.hpp"
 
 namespace paxtor::actors {
@@ -44,27 +44,10 @@ void join_progress::unlinked(const std::string& node) {
   links_.erase(node);
 }
 
-void join_progress::require_ttl_of(std::vector<std::string> voters) {
-  std::lock_guard guard{mutex_};
-  ttl_voters_ = std::move(voters);
-}
-
 bool join_progress::no_link(const std::string& voter, std::string why) {
   std::lock_guard guard{mutex_};
   const auto& problem = problems_[voter] = std::move(why);
-  if (!session::is_ttl_refusal(problem))
-    return joined_ && net::is_certificate_refusal(problem);
-  if (joined_ || ttl_voters_.empty())
-    return true;
-  const auto refusing = std::ranges::count_if(ttl_voters_, [this](const auto& name) {
-    const auto known = problems_.find(name);
-    return known != problems_.end() && session::is_ttl_refusal(known->second);
-  });
-  if (static_cast<std::size_t>(refusing) * 2 > ttl_voters_.size() && !refused_) {
-    refused_ = make_error(errc::wrong_cluster, problem);
-    changed_.notify_all();
-  }
-  return false;
+  return joined_ && net::is_certificate_refusal(problem);
 }
 
 void join_progress::turned_away(const std::string& why) {
@@ -258,6 +241,11 @@ std::string join_progress::problem(const std::string& self) const {
   if (!io_stalled_.empty())
     return io_stalled_;
   return replaced_.empty() ? cause(voters_, self) : replaced_;
+}
+
+bool join_progress::awaits_level() const {
+  std::lock_guard guard{mutex_};
+  return session::tells_of_old_level(hindrance_);
 }
 
 bool join_progress::about_to_found(const std::vector<std::string>& given,

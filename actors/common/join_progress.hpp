@@ -23,13 +23,10 @@ public:
 
   void linked(const std::string& node);
   void unlinked(const std::string& node);
-  /// The join fails at once if more than half of these voters have another ttl. A voter does not
-  /// call this: it waits, because the others may be about to restart with its ttl.
-  void require_ttl_of(std::vector<std::string> voters);
   /// S10: the join fails as soon as the holder of this node's name is known to be running.
   void yield_name();
-  /// The last attempt to link with this voter failed. True if the log should say so now: the ttls
-  /// differ, and this node goes on waiting; or it has joined, and a certificate is refused since.
+  /// The last attempt to link with this voter failed. True if the log should say so now: this node
+  /// has joined, and a certificate is refused since.
   bool no_link(const std::string& voter, std::string why);
   /// A peer refused this node, or the other way round.
   void turned_away(const std::string& why);
@@ -73,6 +70,8 @@ public:
   [[nodiscard]] std::string why_io_stalled() const;
   /// S10: how much longer the session of this node's previous process may keep its name.
   [[nodiscard]] std::chrono::milliseconds name_free_within() const;
+  /// V3: a majority of the voters is linked, and the feature level is too old to serve at.
+  [[nodiscard]] bool awaits_level() const;
   /// All of the given voters are linked, and nothing but time keeps them from founding a cluster.
   [[nodiscard]] bool about_to_found(const std::vector<std::string>& given,
                                     const std::string& self) const;
@@ -92,7 +91,6 @@ private:
   std::map<std::string, std::string> problems_;
   std::set<std::string> refusals_;
   std::vector<std::string> voters_;
-  std::vector<std::string> ttl_voters_;
   std::optional<caf::error> refused_;
   std::string taken_;
   std::chrono::milliseconds name_free_within_{0};

@@ -5,6 +5,8 @@
 #include <deque>
 #include <utility>
 
+#include "libpaxtor/base/canary.hpp"
+
 namespace paxtor {
 
 /// A longer frame travels in pieces of this size. With its head, a piece fits one TLS record.
@@ -35,7 +37,8 @@ public:
     auto& lane = urgent_.empty() ? ordinary_ : urgent_;
     auto& next = lane.front();
     const auto left = next.size - next.sent;
-    const auto size = may_split && urgent_.empty() ? std::min(left, piece_bytes) : left;
+    const bool splits = may_split && urgent_.empty() && !canary("LONG_FRAMES_STAY_WHOLE");
+    const auto size = splits ? std::min(left, piece_bytes) : left;
     transmit(next.frame, piece{next.sent, size, size == left});
     next.sent += size;
     bytes_ -= size;

@@ -143,16 +143,6 @@ std::string escape_unprintable(std::string_view text, bool is_json) {
 
 } // namespace
 
-int parse_release(std::string_view text) {
-  const auto is_number = [](const std::string& part) {
-    return part.size() <= 3 && part.find_first_not_of("0123456789") == std::string::npos;
-  };
-  const auto parts = split(text, '.');
-  if ((parts.size() != 2 && parts.size() != 3) || !std::ranges::all_of(parts, is_number))
-    return 0;
-  return release_number(std::stoi(parts[0]), std::stoi(parts[1]));
-}
-
 std::string nearest(std::string_view typed, const std::vector<std::string>& known,
                     std::size_t letters_per_edit) {
   std::string best;

@@ -24,14 +24,6 @@ result<std::chrono::milliseconds> parse_duration(std::string_view text);
 /// "64MiB", "500KiB", "2GiB": in bytes.
 result<std::uint64_t> parse_bytes(std::string_view text);
 
-/// Numbers that compare as their releases do. Patch releases are equal.
-[[nodiscard]] constexpr int release_number(int major, int minor) {
-  return 1000 * major + minor;
-}
-
-/// "0.9" or "0.9.1", as a `release_number`. 0: it is no release.
-[[nodiscard]] int parse_release(std::string_view text);
-
 /// The entry of `known` that `typed` was probably meant to be; empty if none is near. Near
 /// means two edits, or one for every `letters_per_edit` letters.
 [[nodiscard]] std::string nearest(std::string_view typed, const std::vector<std::string>& known,

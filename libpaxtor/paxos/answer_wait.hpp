@@ -7,8 +7,7 @@
 namespace paxtor::paxos {
 
 /// How long to wait for an answer before the question is repeated: twice what the last answer took,
-/// and twice as long after each repeat. A peer of 0.2.0 answers each repeat in full, and on a slow
-/// link that delays the next answer.
+/// and twice as long after each repeat. On a slow link, each answer delays the next one.
 class answer_wait {
 public:
   /// The next question, or the open one again.

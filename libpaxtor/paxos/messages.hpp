@@ -219,7 +219,6 @@ struct learned_state {
 /// Checksums of the sender's state, which are opaque here. learner -> learner.
 struct compare_state {
   blob checksums;
-  /// Empty from a voter of 0.3.0.
   blob singletons{};
   void fields(auto& archive) { archive(checksums, unless_default{singletons}); }
 };

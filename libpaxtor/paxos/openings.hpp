@@ -104,7 +104,6 @@ public:
   /// Who votes, as far as known: by the own log, then by the word of others.
   void voters_are(const configuration& voters) { voters_ = voters; }
   void heard(voter_id peer, const openings_note& its);
-  [[nodiscard]] bool has_agreed(voter_id peer) const { return agreed_.count(peer) != 0; }
   [[nodiscard]] bool open(time_point now);
 
 private:

@@ -39,7 +39,7 @@ inline constexpr std::string_view node_scheme = "paxtor://";
 inline constexpr std::string_view operator_scheme = "paxtor-operator://";
 /// Its DNS names are only for HTTPS, so a program on a voter's machine cannot pose as that voter.
 inline constexpr std::string_view client_scheme = "paxtor-client://";
-/// S9: its holder may only look, as a client node named ANY@NAME. Paxtor 0.2.0 does not admit it.
+/// S9: its holder may only look, as a client node named ANY@NAME.
 inline constexpr std::string_view reader_scheme = "paxtor-reader://";
 
 /// True if one of the names has `reader_scheme`, for whatever cluster. No other name then counts.
@@ -47,7 +47,7 @@ inline constexpr std::string_view reader_scheme = "paxtor-reader://";
 
 /// SCHEME CLUSTER/NAME. If the cluster's name cannot be the host of a URI (RFC 3986), the URI has
 /// no "//", and the name is percent-encoded: "paxtor:eu%20west/a". Other TLS libraries, such as
-/// Go's, refuse a certificate with a malformed URI. Paxtor 0.2.0 reads only the first form.
+/// Go's, refuse a certificate with a malformed URI.
 [[nodiscard]] std::string certificate_uri(std::string_view scheme, std::string_view cluster,
                                           std::string_view name);
 

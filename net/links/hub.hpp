@@ -21,8 +21,8 @@
 #include <paxtor/message_type.hpp>
 
 #include "libpaxtor/session/join/joining.hpp"
-#include "libpaxtor/session/wire/frame.hpp"
 #include "libpaxtor/session/wire/address_probe.hpp"
+#include "libpaxtor/session/wire/frame.hpp"
 #include "net/caf/remoting/settle.hpp"
 #include "net/caf/runtime/atoms.hpp"
 #include "net/links/hub_counters.hpp"
@@ -90,6 +90,7 @@ struct hub_options {
 ///   (two_clusters_atom, why)    they are of two clusters: nothing is taken from any
 ///   (replaced_atom, why)        this node's voters now belong to another cluster; empty: they no
 ///                               longer do
+///   (session::level_applied)    V3: a voter of the cluster has a level at which nodes serve
 /// To `voter`: each session::voter_order, and (voters_atom, voters_now) as above.
 /// Messages to the hub:
 ///   (link_to_atom, uint64 node, std::string endpoint)  connect to a node that hosts a singleton,

@@ -113,7 +113,8 @@ private:
   void finish(paxtor::node_id node);
   void refuse(const connection_ptr& whom, paxtor::node_id node,
               const session::link_refusal& refusal);
-  void tell_refused(const std::string& what);
+  /// False: it has told that a short time ago.
+  bool tell_refused(const std::string& what);
   [[nodiscard]] session::hello_frame with_secret(session::hello_frame hello) const;
   void greet(const connection_ptr& whom, voter_id meant_for = {});
   /// It has said hello, or has gone. False: it was no stranger.

@@ -98,6 +98,9 @@ void hub_actor::carry_out(session::join_effect effect) {
           send(options_.voter, event);
       },
       [this](session::cluster_known& known) { on_cluster_known(known); },
+      [this](session::level_served& news) {
+        tell(caf::make_message(session::level_applied{news.level}));
+      },
       [this](session::became_client&) { on_became_client(); },
       [this](session::join_blocked& news) {
         tell(caf::make_message(hindered_atom::value, news.why));

@@ -174,7 +174,7 @@ void hub_actor::on_hello(const connection_ptr& from, session::hello_frame hello)
   // Before anybody can send it a frame.
   if (session::joining::needs_greeting(use_of(from)))
     greet(from);
-  from->prioritize(session::is_urgent, session::reads_pieces(hello));
+  from->prioritize(session::is_urgent);
   adopt(from, hello);
   from->admit(hello.node, hello.voter);
   if (is_hinted) {
@@ -334,7 +334,8 @@ void hub_actor::refuse(const connection_ptr& whom, paxtor::node_id node,
   const auto& why = refusal.why;
   if (refusal.reply)
     whom->send(mailbox::hub, session::encode_frame(*refusal.reply));
-  tell_refused(why);
+  if (tell_refused(why) && refusal.is_logged)
+    log_.warn("a node is refused", {{"why", why}});
   for (auto& [id, one] : targets_)
     if (one.link == whom) {
       one.backoff = options_.reconnect_max;
@@ -347,7 +348,7 @@ void hub_actor::refuse(const connection_ptr& whom, paxtor::node_id node,
   whom->cut(why);
 }
 
-void hub_actor::tell_refused(const std::string& what) {
+bool hub_actor::tell_refused(const std::string& what) {
   const auto why = what.substr(0, max_reason);
   const auto now = clock::now();
   if (told_.size() > max_told)
@@ -355,9 +356,10 @@ void hub_actor::tell_refused(const std::string& what) {
   // Both ends judge, each for both, and say the same.
   const auto [last, news] = told_.emplace(why, now);
   if (!news && now - last->second < tell_again)
-    return;
+    return false;
   last->second = now;
   tell(caf::make_message(refused_atom::value, why));
+  return true;
 }
 
 void hub_actor::on_frame(const connection_ptr& from, const std::string& bytes) {

@@ -196,9 +196,7 @@ std::optional<peer> peer_table::find(node_id node) const {
 linked_host peer_table::host_of(node_id node) const {
   std::lock_guard guard{mutex_};
   const auto* found = lookup(node);
-  return found != nullptr
-           ? linked_host{found->host, found->hello.takes_calls(), found->hello.opens_passages}
-           : linked_host{};
+  return {found != nullptr ? found->host : nullptr};
 }
 
 std::optional<peer> peer_table::find(voter_id voter) const {

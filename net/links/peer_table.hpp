@@ -54,9 +54,6 @@ struct peer {
 struct linked_host {
   /// As in `peer`.
   caf::strong_actor_ptr host;
-  /// As in its hello.
-  bool takes_calls = false;
-  bool opens_passages = false;
 };
 
 /// Thread-safe; shared by all actors of a node. Sending never blocks: what cannot be sent is

@@ -2,8 +2,7 @@
 
 /// \file
 /// S9: where the frames of a link with a reader's certificate are screened. It happens on the link
-/// itself, because the link may be gone when a role handles the frame, and a leader of Paxtor 0.2.0
-/// knows no readers.
+/// itself, because the link may be gone when a role handles the frame.
 
 #include <string>
 

@@ -35,10 +35,10 @@ std::string connection::remote_end() {
   return to_string(remote_address(socket_.fd()));
 }
 
-void connection::prioritize(urgency_test is_urgent, bool in_pieces) {
+void connection::prioritize(urgency_test is_urgent) {
   std::lock_guard guard{mutex_};
   is_urgent_ = is_urgent;
-  in_pieces_ = in_pieces;
+  in_pieces_ = true;
   // Nothing overtakes in the kernel's buffer, which would grow to megabytes.
   limit_unsent(socket_.fd(), 2 * piece_bytes);
 }

@@ -70,9 +70,9 @@ public:
   [[nodiscard]] std::string remote_end();
 
   using urgency_test = bool (*)(std::string_view frame);
-  /// F7: from now on, urgent frames overtake those that wait. `in_pieces`: the other side reads
-  /// pieces, so they also overtake a long frame that has begun to leave.
-  void prioritize(urgency_test is_urgent, bool in_pieces);
+  /// F7: from now on, urgent frames overtake those that wait, and a long frame that has begun to
+  /// leave. REQUIRES: the other side reads pieces, as a node does.
+  void prioritize(urgency_test is_urgent);
 
   /// False: it is closed, or too much waits: then it is cut.
   bool send(mailbox to, std::string_view frame, leaves when = leaves::now);

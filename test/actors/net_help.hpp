@@ -111,6 +111,7 @@ inline session::hello_frame hello_of(const std::string& name, std::uint64_t node
   result.node = paxtor::node_id{node};
   result.node_name = name;
   result.ttl_us = 3'000'000;
+  result.newest_level = registry::newest_level;
   return result;
 }
 

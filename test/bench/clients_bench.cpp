@@ -191,6 +191,7 @@ private:
     hello.node = one.id;
     hello.node_name = one.name;
     hello.ttl_us = static_cast<std::uint64_t>(leases_.ttl.count());
+    hello.newest_level = registry::newest_level;
     hello.versions = session::own_versions();
     hello.voters = one.voters;
     by.send(net::mailbox::hub, session::encode_frame(hello));

@@ -27,6 +27,7 @@ inline hello_frame hello_from(cluster_id cluster, char name, const std::string& 
   hello.node_name = self.name;
   hello.voter = self.id;
   hello.endpoint = self.address;
+  hello.newest_level = registry::newest_level;
   hello.voters.since = slot{voters.size()};
   for (const char voter : voters)
     hello.voters.voters.members.push_back(member_of(cluster, voter));

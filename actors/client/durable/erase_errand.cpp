@@ -26,23 +26,22 @@ namespace paxtor::actors {
 
 namespace {
 
-session::erasure::limits limits_of_erase(const detail::call_body& call, std::uint64_t level,
+session::erasure::limits limits_of_erase(const detail::call_body& call,
                                          std::optional<duration> patience) {
   using std::chrono::seconds;
   const auto now = boot_now();
   const auto half = patience.value_or(seconds{60}) / 2;
   if (call.on_risk)
-    return {level, now + half, now + half};
+    return {.instance_until = now + half, .until = now + half};
   // A program expects its answer before the instance has ended, and may itself be that instance.
-  return {level, now + std::min<duration>(half, seconds{2}),
-          now + std::min<duration>(half, seconds{10})};
+  return {.instance_until = now + std::min<duration>(half, seconds{2}),
+          .until = now + std::min<duration>(half, seconds{10})};
 }
 
 class erase_errand : public caf::event_based_actor {
 public:
   erase_errand(caf::actor_config& cfg, caf::actor agent, std::shared_ptr<name_table> names,
-               net::logger log, const detail::call_body& call, std::uint64_t level,
-               std::optional<duration> patience)
+               net::logger log, const detail::call_body& call, std::optional<duration> patience)
       : caf::event_based_actor(cfg),
         agent_(std::move(agent)),
         names_(std::move(names)),
@@ -51,7 +50,7 @@ public:
         receiver_(call.erases.value_or(term{})),
         deadline_(patience ? std::optional{boot_now() + *patience} : std::nullopt),
         erasure_(receiver_, std::get<registry::command>(call.request),
-                 limits_of_erase(call, level, patience)) {}
+                 limits_of_erase(call, patience)) {}
 
   const char* name() const override { return "paxtor.erase"; }
 
@@ -164,10 +163,10 @@ private:
 
 caf::actor spawn_erase_errand(const caf::actor& agent, std::shared_ptr<name_table> names,
                               const net::logger& log, const detail::call_body& erase,
-                              std::uint64_t level, std::optional<duration> patience) {
+                              std::optional<duration> patience) {
   // Hidden, so that the actor system does not wait for it.
   return agent->home_system().spawn<erase_errand, caf::hidden>(agent, std::move(names), log, erase,
-                                                               level, patience);
+                                                               patience);
 }
 
 } // namespace paxtor::actors

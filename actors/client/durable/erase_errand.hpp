@@ -23,6 +23,6 @@ using erase_atom = detail::atom<"pxErase">;
 [[nodiscard]] caf::actor spawn_erase_errand(const caf::actor& agent,
                                             std::shared_ptr<name_table> names,
                                             const net::logger& log, const detail::call_body& erase,
-                                            std::uint64_t level, std::optional<duration> patience);
+                                            std::optional<duration> patience);
 
 } // namespace paxtor::actors

@@ -66,6 +66,11 @@ request_id agent::admit(time_point now, request asked, local_actor_id asker) {
   return id;
 }
 
+void agent::level_is(time_point now, std::uint64_t level) {
+  begin(now);
+  cycle_.level_is(level);
+}
+
 void agent::owner_exited(time_point now, local_actor_id actor, std::string reason) {
   begin(now);
   cycle_.owner_ended(actor, std::move(reason));

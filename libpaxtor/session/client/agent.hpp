@@ -107,6 +107,9 @@ public:
 
   // -- the cluster -------------------------------------------------------------------------------
   void step(time_point now, voter_id from, const voter_message& what);
+  /// V3: the level that the cluster is known to have reached. While it is too old to serve at, the
+  /// agent asks for no session. REQUIRES: it does not fall, and an old one is told before all else.
+  void level_is(time_point now, std::uint64_t level);
   void link_up(time_point now, voter_id voter);
   void link_down(time_point now, voter_id voter);
   /// The voters changed (or became known).

@@ -6,6 +6,7 @@
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/registry/replies.hpp"
 
 namespace paxtor::session {
@@ -49,7 +50,7 @@ void session_cycle::drive_if_due() {
 void session_cycle::drive() {
   if (session_.at == session_phase::fenced || session_.at == session_phase::left)
     return;
-  if (!io_.finder.target().valid()) {
+  if (!io_.finder.target().valid() || awaits_level_) {
     drive_at_ = io_.now + io_.finder.quick();
     return;
   }
@@ -123,6 +124,12 @@ void session_cycle::ask_for_sync() {
 
 // -- from the cluster -----------------------------------------------------------------------------
 
+void session_cycle::level_is(std::uint64_t level) {
+  const bool is_old = level < registry::oldest_served_level && !canary("JOINS_AT_OLD_LEVEL");
+  if (std::exchange(awaits_level_, is_old) && !is_old)
+    drive();
+}
+
 void session_cycle::opened(const registry::answer& what) {
   if (what.code == registry::status::no_session) {
     // It was opened and has ended without our hearing of it: nothing was done in it.
@@ -160,8 +167,6 @@ void session_cycle::on_name_taken(const registry::answer& refusal) {
   if (verdict.holder_lives) // The registry's advice to wait is of no use then.
     reason = reason.substr(0, reason.rfind(';'))
              + ", and it is running: choose another name, or stop that node";
-  else if (!reason.ends_with(')')) // Below level 2 the log knows no ttls, and all are equal.
-    reason += registry::describe_expiry(std::chrono::ceil<std::chrono::milliseconds>(options_.ttl));
   io_.tell(session_down{{}, std::move(reason), errc::name_taken, verdict});
   drive_at_ = std::min(drive_at_, io_.now + name_wait::ask_every);
 }

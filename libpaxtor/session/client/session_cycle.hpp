@@ -50,6 +50,8 @@ public:
   void ask_for_sync();
 
   // -- from the cluster ---------------------------------------------------------------------------
+  /// V3: see agent::level_is.
+  void level_is(std::uint64_t level);
   void opened(const registry::answer& what);
   void renewed(std::uint64_t number);
   /// It says that the session is not open any more.
@@ -94,6 +96,7 @@ private:
   parts all_;
   node_info info_;
   lease_options options_;
+  bool awaits_level_ = false;
   time_point drive_at_;
   unsigned tries_ = 0;
   name_wait name_wait_;

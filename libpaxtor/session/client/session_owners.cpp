@@ -144,16 +144,13 @@ void hosted_singletons::started(const term& name, token grant, local_actor_id ac
   if (!ours || session_.at != session_phase::open)
     // F1: it was still starting when the others were stopped.
     io_.tell(fence{{}, {actor}, "its session ended while it was starting"});
-  else if (session_.level >= registry::bundled_reports_level)
-    io_.commands.push_start({name, grant, actor}, can_wait);
   else
-    io_.commands.push(registry::started{{}, name, grant, actor});
+    io_.commands.push_start({name, grant, actor}, can_wait);
 }
 
 void hosted_singletons::backing_off(registry::backing_off report) {
   const auto i = all_.find({report.name, report.grant});
-  if (i != all_.end() && i->second.now == phase::running && session_.at == session_phase::open
-      && session_.level >= registry::backing_off::level())
+  if (i != all_.end() && i->second.now == phase::running && session_.at == session_phase::open)
     io_.commands.push(std::move(report));
 }
 

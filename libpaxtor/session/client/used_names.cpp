@@ -167,8 +167,7 @@ bool used_names::forget(const term& name) {
   if (!known_there)
     return true;
   to_forget_.insert(name);
-  if (session_.level < registry::bundled_reports_level || !session_.up()
-      || to_forget_.size() == registry::max_bundled_reports)
+  if (!session_.up() || to_forget_.size() == registry::max_bundled_reports)
     send_forgets();
   else if (!forget_at_)
     forget_at_ = io_.now + forget_delay;
@@ -279,9 +278,9 @@ void used_names::answered(const registry::resolve& was, const registry::answer& 
         std::find(idle_types_.begin(), idle_types_.end(), was.spec.type) != idle_types_.end();
       refused(was, errc::no_host,
               what.detail
-                + (here ? " (this node has the type, but cannot host singletons without an "
-                          "address: set its listen option, and with TLS give it a host's "
-                          "certificate)"
+                + (here ? " (this node has the type, but it does not listen or has a client's "
+                          "certificate: to host singletons, set its listen option, and with TLS "
+                          "give it a host's certificate)"
                         : ""));
       return;
     }

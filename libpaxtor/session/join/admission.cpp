@@ -42,16 +42,11 @@ void admission::linked(const hello_frame& hello) {
     out_.emplace_back(voter_order{store_openings{book_.known()}});
   gate_.heard(hello.voter, hello.openings);
   linked_[hello.node] = hello.node_name;
-  if (hello.caf_version == 0 && !gate_.has_agreed(hello.voter))
-    unconfirmed_.try_emplace(hello.node, 0);
-  else
-    unconfirmed_.erase(hello.node);
   report_to(hello.node);
 }
 
 void admission::unlinked(node_id node) {
   linked_.erase(node);
-  unconfirmed_.erase(node);
 }
 
 bool admission::accepts(const paxos::formation_report& report) {
@@ -118,17 +113,6 @@ void admission::tick(time_point now) {
   for (const auto& member : paxos::position_of(*state_, formation_.voters()).voters.members)
     if (member.id != self_ && !member.address.empty())
       out_.emplace_back(call_address{member.address});
-  relink_unconfirmed();
-}
-
-void admission::relink_unconfirmed() {
-  for (auto& [node, reports] : unconfirmed_)
-    if (++reports == relink_after_reports)
-      out_.emplace_back(refuse_link{node,
-                                    {"voter '" + linked_.at(node)
-                                       + "' has not confirmed that this voter has started again: "
-                                         "linking with it anew",
-                                     std::nullopt}});
 }
 
 std::vector<join_effect> admission::take_output(time_point now) {

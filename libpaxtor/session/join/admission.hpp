@@ -28,9 +28,6 @@ public:
   /// How long voters that are not linked yet may take to object to this opening of the store. They
   /// call each other at least once a second.
   static constexpr std::chrono::milliseconds objection_wait{1000};
-  /// A voter of 0.1.0 loses its changed hello if its call has crossed ours, and never repeats it.
-  /// So a link is made anew if it has not confirmed this opening after so many reports.
-  static constexpr int relink_after_reports = 10;
 
   admission(const std::string& name, voter_start start, bool may_found, time_point now);
 
@@ -64,7 +61,6 @@ private:
   [[nodiscard]] bool accepts(const paxos::formation_report& report);
   void start_if_allowed(time_point now);
   void retire();
-  void relink_unconfirmed();
   void report_to(node_id node);
   void report_to_all();
 
@@ -77,8 +73,6 @@ private:
   std::shared_ptr<const paxos::recovered> state_;
   /// The names of the linked voters and standbys.
   std::map<node_id, std::string> linked_;
-  /// Those of 0.1.0 that have not confirmed this opening, and the reports since they linked.
-  std::map<node_id, int> unconfirmed_;
   std::set<std::string> formed_names_;
   /// The last report that all of them were sent, encoded.
   std::string last_report_;

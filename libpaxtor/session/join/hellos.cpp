@@ -5,6 +5,8 @@
 #include <vector>
 
 #include "libpaxtor/base/text.hpp"
+#include "libpaxtor/session/join/old_releases.hpp"
+#include "libpaxtor/session/join/ttl_guard.hpp"
 
 namespace paxtor::session {
 
@@ -34,6 +36,14 @@ hello_verdict judge_hello(const hello_frame& mine, const hello_frame& theirs, st
     in_quotes(theirs.node_name) + (theirs.endpoint.empty() ? "" : " at " + theirs.endpoint);
   if (!theirs.node.valid() || theirs.node_name.empty()) {
     why = "a node without a name or an id asked for a link: it runs an incompatible version";
+    return hello_verdict::refuse;
+  }
+  const bool is_rolled_back = paxos::lacks_opening(mine.voter, mine.openings, theirs.openings);
+  // `mine` is an old one when this node words the refusal that it sends to an old peer.
+  if (!is_rolled_back && (is_old_release(theirs) || is_old_release(mine))) {
+    const auto self = in_quotes(mine.node_name) + " (this node)";
+    why =
+      is_old_release(theirs) ? describe_old_release(them, self) : describe_old_release(self, them);
     return hello_verdict::refuse;
   }
   if (!meet(mine.versions, theirs.versions)) {
@@ -69,7 +79,7 @@ hello_verdict judge_hello(const hello_frame& mine, const hello_frame& theirs, st
     return hello_verdict::refuse;
   }
   // L5: on both sides nothing but this hello has passed yet.
-  if (paxos::lacks_opening(mine.voter, mine.openings, theirs.openings)) {
+  if (is_rolled_back) {
     why = "the store of voter " + in_quotes(mine.node_name) + " (this node) was restored or rolled "
           + "back: node " + them + " remembers a later start of it. It may have forgotten "
           + "votes, so it must not vote again. Move its data directory away and restart it: it "

@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <string>
 
-#include "libpaxtor/session/join/ttl_guard.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
 
 namespace paxtor::session {

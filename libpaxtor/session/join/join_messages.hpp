@@ -115,6 +115,8 @@ struct voter_order {
 struct link_refusal {
   std::string why;
   std::optional<frame> reply;
+  /// It is worth a warning, because it lasts until an operator restarts a node.
+  bool is_logged = false;
 };
 
 /// This node's hello has changed. `greet`: send it on every link and every open call.
@@ -122,8 +124,7 @@ struct hello_changed {
   bool greet = true;
 };
 
-/// End a link that was right when it was made: this node now knows its cluster, or needs a fresh
-/// hello from the peer.
+/// End a link that was right when it was made: this node now knows its cluster.
 struct refuse_link {
   node_id node;
   link_refusal refusal;
@@ -148,6 +149,11 @@ struct voters_changed {
 struct cluster_known {
   cluster_id cluster;
   bool as_client = false;
+};
+
+/// V3: a voter of the node's cluster has applied a level at which nodes serve. It comes once.
+struct level_served {
+  std::uint64_t level = 0;
 };
 
 /// The node is no voter after all. It comes with `retire_roles`.
@@ -193,7 +199,7 @@ struct join_warning {
 
 using join_effect =
   std::variant<voter_order, hello_changed, refuse_link, send_report, call_address, voters_changed,
-               cluster_known, became_client, join_blocked, lists_two_clusters, cluster_replaced,
-               backups_differ, duplicate_name, awaits_callers, join_warning>;
+               cluster_known, level_served, became_client, join_blocked, lists_two_clusters,
+               cluster_replaced, backups_differ, duplicate_name, awaits_callers, join_warning>;
 
 } // namespace paxtor::session

@@ -7,6 +7,9 @@
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
+#include "libpaxtor/registry/level.hpp"
+#include "libpaxtor/session/join/old_releases.hpp"
+#include "libpaxtor/session/join/ttl_guard.hpp"
 
 namespace paxtor::session {
 
@@ -33,6 +36,7 @@ joining::joining(join_setup setup, time_point now)
     self_.cluster = state.formation->cluster;
   else
     guard_.emplace(self_, founding_wait_, setup.voter->replaces_damaged);
+  undecided_ = self_.cluster.valid(); // Its note may tell the level already.
   admission_.emplace(self_.node_name, std::move(*setup.voter),
                      guard_ ? guard_->may_found_at_once() : founding_wait_ == duration::zero(),
                      now);
@@ -116,10 +120,11 @@ link_refusal joining::refuse(const hello_frame& peer, std::string why, bool peer
   // Our hello shows a caller which cluster this node is in, and an old store what it has lost.
   const bool rival = self_.voter.valid() && peer_called && self_.cluster.valid()
                      && peer.cluster.valid() && self_.cluster != peer.cluster;
+  const bool is_logged = is_old_release(peer) || !ttl_conflict(self_, peer, {}).empty();
   if (rival || paxos::lacks_opening(peer.voter, peer.openings, self_.openings))
-    return {std::move(why), greeting()};
+    return {std::move(why), greeting(), is_logged};
   if (std::string theirs; judge_hello(peer, self_, theirs) == hello_verdict::refuse)
-    return {std::move(why), refuse_frame{std::move(theirs)}};
+    return {std::move(why), refuse_frame{std::move(theirs)}, is_logged};
   return {std::move(why), std::nullopt};
 }
 
@@ -188,6 +193,7 @@ void joining::step(const level_applied& news) {
   if (news.level <= self_.level)
     return;
   self_.level = news.level;
+  undecided_ = true;
   remember_leases({leases_.ttl_ms, news.level});
   out_.emplace_back(hello_changed{});
 }
@@ -308,7 +314,28 @@ void joining::check_quorum(time_point now) {
     if (hello.cluster.valid() && hello.latest_voters().newer_than(*latest))
       latest = &hello.latest_voters();
   }
-  set_obstacle(now, lost_majority(*latest, stores));
+  auto why = lost_majority(*latest, stores);
+  const auto old_level = follow_level();
+  const auto has_store = [&stores](const auto& voter) { return stores.contains(voter.name); };
+  // With fewer voters, the missing ones are the cause.
+  const auto linked = std::ranges::count_if(latest->voters.members, has_store);
+  if (why.empty() && old_level && static_cast<std::size_t>(linked) >= latest->voters.majority())
+    why = describe_old_level(*old_level);
+  set_obstacle(now, std::move(why));
+}
+
+std::optional<std::uint64_t> joining::follow_level() {
+  if (is_level_served_)
+    return std::nullopt;
+  auto level = self_.cluster.valid() && self_.voter.valid() ? self_.level : std::nullopt;
+  for (const auto& [node, hello] : linked_)
+    if (hello.voter.valid() && hello.cluster == home())
+      level = std::max(level, hello.level);
+  if (!level || *level < registry::oldest_served_level)
+    return level;
+  is_level_served_ = true;
+  out_.emplace_back(level_served{*level});
+  return std::nullopt;
 }
 
 void joining::report_conflict(std::string conflict) {

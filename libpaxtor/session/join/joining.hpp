@@ -190,6 +190,9 @@ private:
   void decide(time_point now);
   founding_guard::ruling guard_founding(time_point now, const std::vector<given_voter>& given);
   void check_quorum(time_point now);
+  /// V3: tells when a voter of the cluster has reached a level at which nodes serve. Until then,
+  /// returns the highest level that one has told.
+  [[nodiscard]] std::optional<std::uint64_t> follow_level();
   void check_rivals(time_point now);
   void report_conflict(std::string conflict);
   void set_obstacle(time_point now, std::string why);
@@ -215,6 +218,7 @@ private:
   cluster_id chosen_;
   /// An input may have changed what `decide` finds.
   bool undecided_ = false;
+  bool is_level_served_ = false;
   std::string conflict_;
   std::string obstacle_;
   std::optional<time_point> log_obstacle_at_;

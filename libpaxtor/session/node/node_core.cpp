@@ -32,7 +32,9 @@ node_core::node_core(const node_setup& setup, name_links& links, generator rando
              setup.leases.names_at_once),
       saves_(agent_, setup.saves),
       observers_(agent_, setup.leases.ttl),
-      followers_(agent_, cluster_, setup.leases.ttl) {}
+      followers_(agent_, cluster_, setup.leases.ttl) {
+  agent_.level_is(now, setup.level);
+}
 
 // -- requests -------------------------------------------------------------------------------------
 

@@ -12,6 +12,7 @@
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/base/time.hpp"
+#include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/session/client/agent.hpp"
 #include "libpaxtor/session/durable/save_queue.hpp"
 #include "libpaxtor/session/node/node_output.hpp"
@@ -26,6 +27,8 @@ struct node_setup {
   save_limits saves{};
   /// How long the node follows a name that no handle uses.
   duration names_linger = name_lingers;
+  /// V3: the level that the cluster is known to have reached. See `agent::level_is`.
+  std::uint64_t level = registry::oldest_served_level;
 };
 
 /// Owns a node's session agent, name resolver, save queue, observers and followers. The others make

@@ -247,7 +247,7 @@ std::vector<voter_id> applier::other_voters() const {
 
 void applier::compare_with_others() {
   compare_at_ = now_ + cells_.limits.compare_every;
-  if (machine().standing().level < registry::stored_cells_level || unreadable()
+  if (machine().standing().level < registry::oldest_served_level || unreadable()
       || !learner_.voters().contains(learner_.self()))
     return;
   auto& comparison = registrar_.comparison();

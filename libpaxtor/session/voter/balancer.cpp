@@ -15,9 +15,6 @@ constexpr std::chrono::seconds pause_between_surveys{2};
 /// smaller one may be the chance of keys that come and go.
 constexpr unsigned passes_for_notable_imbalance = 2;
 
-constexpr const char* needs_balance_level =
-  "rebalance_after needs feature level 5: run paxtor members raise-level";
-
 std::string describe_host_load(const registry::session& host) {
   return "node " + host.name + " has " + std::to_string(host.hosted.size())
          + (host.capacity != 0 ? " of " + std::to_string(host.capacity) : "")
@@ -38,11 +35,11 @@ std::string describe_decline(const failed_move& last) {
 std::optional<registry::balance_step> balancer::tick(time_point now,
                                                      const registry::machine& state) {
   const auto view = state.balance();
-  if (now < next_step_ || view.hosts.level() < registry::rebalance::level())
+  if (now < next_step_ || view.hosts.level() < registry::oldest_served_level)
     return std::nullopt;
   // Ticks come a little late, and that must not add up.
   next_step_ = std::max<time_point>(next_step_, now - step_every / 2) + step_every;
-  const bool is_on = wait_ > duration::zero() && view.hosts.level() >= registry::balance_level;
+  const bool is_on = wait_ > duration::zero();
   if (is_on)
     look_at_hosts(now, view);
   if (now >= next_host_warnings_)
@@ -88,7 +85,7 @@ void balancer::look_at_hosts(time_point now, const registry::balance_view& view)
     progress_ = {};
 }
 
-pass_rules balancer::rules(time_point now, const registry::balance_view& view) const {
+pass_rules balancer::rules(time_point now) const {
   pass_rules made{.shares = {.only_rebalanced_types = true,
                              .same_schema = true,
                              .left_out = trust_.left_out(),
@@ -97,9 +94,8 @@ pass_rules balancer::rules(time_point now, const registry::balance_view& view) c
                   .is_paused = [this, now](const term& name, const registry::singleton& record) {
                     return offers_.is_paused(now, name, record);
                   }};
-  if (view.hosts.level() >= registry::offer_level)
-    for (const auto& [id, host] : trust_.hosts())
-      made.spread_types.insert(host.types.begin(), host.types.end());
+  for (const auto& [id, host] : trust_.hosts())
+    made.spread_types.insert(host.types.begin(), host.types.end());
   std::erase_if(made.spread_types,
                 [this](const std::string& type) { return hosts_.unrest().contains(type); });
   return made;
@@ -117,7 +113,7 @@ std::vector<registry::balance_step::move> balancer::plan(time_point now,
   // During a fail-over, the counts lack the singletons of the host that has ended.
   if (moving >= max_moving || !view.records.to_reap().empty())
     return {};
-  auto how = rules(now, view);
+  auto how = rules(now);
   std::vector<registry::balance_step::move> moves;
   if (progress_.is_moving) {
     moves = progress_.pass.step(view, how, std::min(moves_per_step, max_moving - moving));
@@ -182,8 +178,6 @@ std::string balancer::advice(time_point now, const registry::balance_view& view,
                              const registry::balance_step::move& wanted) const {
   if (wait_ == duration::zero())
     return "run paxtor rebalance, or give the voters the option rebalance_after";
-  if (view.hosts.level() < registry::balance_level)
-    return needs_balance_level;
   if (view.is_halted() && view.round.halted_by)
     return "the automatic rebalance has " + describe_halt(*view.round.halted_by);
   const auto& record = view.records.all().at(wanted.name);
@@ -208,8 +202,6 @@ std::string balancer::status(const registry::machine& state) const {
   const auto view = state.balance();
   if (wait_ == duration::zero())
     return "off";
-  if (view.hosts.level() < registry::balance_level)
-    return std::string{"off, because "} + needs_balance_level;
   const auto on = "on, after " + duration_text(std::chrono::ceil<std::chrono::milliseconds>(wait_));
   if (view.is_halted() && view.round.halted_by)
     return on + "; it has " + describe_halt(*view.round.halted_by);

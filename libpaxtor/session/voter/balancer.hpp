@@ -65,7 +65,7 @@ private:
   };
 
   void look_at_hosts(time_point now, const registry::balance_view& view);
-  [[nodiscard]] pass_rules rules(time_point now, const registry::balance_view& view) const;
+  [[nodiscard]] pass_rules rules(time_point now) const;
   [[nodiscard]] std::vector<registry::balance_step::move> plan(time_point now,
                                                                const registry::balance_view& view);
   void warn_of_hosts(time_point now, const registry::balance_view& view);

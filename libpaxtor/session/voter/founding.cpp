@@ -17,17 +17,15 @@ founding::founding(const lease_options& leases, time_point now)
     : leases_(leases), options_(leases.founding), started_(now) {}
 
 void founding::applied(const registry::standing& standing) {
+  if (standing.level != standing_.level || standing.phase != standing_.phase)
+    proposed_ = false;
   standing_ = standing;
-  if (proposed_ != standing.phase)
-    proposed_.reset();
 }
 
 bool founding::has_work() const {
-  if (options_.level == 0 || proposed_)
-    return false;
-  if (standing_.phase == cluster_phase::serving)
-    return standing_.level > 0 && standing_.last.value < options_.token_floor;
-  return true;
+  return !proposed_
+         && (is_level_old() || standing_.phase != cluster_phase::serving
+             || standing_.last.value < options_.token_floor);
 }
 
 bool founding::must_wait() const {
@@ -36,49 +34,35 @@ bool founding::must_wait() const {
 }
 
 bool founding::admits_sessions() const {
+  if (is_level_old() && !canary("SERVES_AT_OLD_LEVEL"))
+    return false;
   // Nodes join while the cluster waits, so that they can ask why it does.
-  return options_.level == 0 || standing_.phase == cluster_phase::serving || must_wait()
-         || (standing_.phase == cluster_phase::blank && stays_at_level_0_);
+  return standing_.phase == cluster_phase::serving || must_wait();
 }
 
-std::optional<paxos::entry> founding::next(time_point now, std::uint64_t unix_ms, ballot epoch,
-                                           const voter_levels& voters) {
+std::optional<paxos::entry> founding::next(time_point now, std::uint64_t unix_ms, ballot epoch) {
   if (!has_work())
     return std::nullopt;
-  auto entry = standing_.level == 0 ? set_level(now, epoch, voters) : begin(now, unix_ms);
-  if (entry)
-    proposed_ = standing_.phase;
+  auto entry = is_level_old() ? set_level(epoch) : begin(now, unix_ms);
+  proposed_ = entry.has_value();
   return entry;
 }
 
-std::optional<paxos::entry> founding::set_level(time_point now, ballot epoch,
-                                                const voter_levels& voters) {
+paxos::entry founding::set_level(ballot epoch) {
+  static_assert(registry::oldest_served_level == registry::newest_level,
+                "a new cluster should start at the lowest level that its founders report");
+  const auto level = registry::oldest_served_level;
   const bool legacy = standing_.phase == cluster_phase::legacy;
-  if (stays_at_level_0_)
-    return std::nullopt;
-  const auto level = canary("FOUNDED_ABOVE_A_VOTER") ? options_.level : voters.lowest;
-  if (level == 0) {
-    stays_at_level_0_ = !legacy;
-    notice(legacy ? "the data of this cluster needs a migration, but a voter runs Paxtor 0.1.0: "
-                    "upgrade all voters"
-                  : "a voter runs Paxtor 0.1.0, so this new cluster grants at once and starts its "
-                    "fencing tokens at 1");
-    return std::nullopt;
-  }
-  // All founders were up a moment ago. A voter of a legacy cluster may have been down for long,
-  // and its build cannot link with this one.
-  if (!legacy && !voters.unheard.empty()) {
-    if (now - started_ > leases_.expire_after())
-      notice("this new cluster has to hear from each of its voters once more: start "
-             + join_text(voters.unheard, ", "));
-    return std::nullopt;
-  }
   if (legacy)
     notice("migrating the data of an earlier Paxtor: entries and strict locks are kept, and the "
            "feature level is raised");
+  else if (standing_.phase != cluster_phase::blank)
+    notice("raising the feature level from " + std::to_string(standing_.level) + " to "
+           + std::to_string(level) + ": every voter and standby now needs Paxtor 0.9.0 or later");
+  // S8: `ttl_guard` has seen to it that no lease from below level 2 is longer than this ttl.
   const registry::command command =
     registry::set_level{level, epoch, legacy, logged_ms(leases_.ttl)};
-  return paxos::entry{paxos::entry_kind::command, encode(command)};
+  return {paxos::entry_kind::command, encode(command)};
 }
 
 std::optional<std::uint64_t> founding::base_by_clock(time_point now, std::uint64_t unix_ms) const {

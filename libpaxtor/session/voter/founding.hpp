@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// What a leader does before a new, restored or migrated cluster grants anything (B1, B2, V2).
+/// What a leader does before a new, restored or old cluster grants anything (B1, B2, V2, V3).
 
 #include <cstdint>
 #include <optional>
@@ -16,16 +16,8 @@
 
 namespace paxtor::session {
 
-/// What the leader has heard of the feature levels of the voters' builds.
-struct voter_levels {
-  /// The lowest level that a voter has reported, the leader included.
-  std::uint64_t lowest = 0;
-  /// The names of the voters that have not reported yet.
-  std::vector<std::string> unheard;
-};
-
-/// Decides which entries found a cluster, and when nodes may join it. It keeps nothing that a new
-/// leader would miss. Each voter has one, in its `leader_side`.
+/// Decides which entries found a cluster or raise its old level, and when nodes may have sessions.
+/// It keeps nothing that a new leader would miss. Each voter has one, in its `leader_side`.
 ///
 /// I121 `begin` is proposed only after this voter has been up for longer than the longest lease
 ///      that it or the restored data allows, unless the cluster is new and the operator has said
@@ -37,7 +29,7 @@ public:
 
   /// Forgets what was proposed: it is decided in its epoch, or never.
   void leadership_changed() {
-    proposed_.reset();
+    proposed_ = false;
     needs_floor_ = false;
   }
 
@@ -52,26 +44,25 @@ public:
   /// Returns the entry to propose now, if there is one. `unix_ms`: the time of day; 0: not known.
   /// REQUIRES: this voter leads in `epoch`, and has applied that epoch's entry.
   [[nodiscard]] std::optional<paxos::entry> next(time_point now, std::uint64_t unix_ms,
-                                                 ballot epoch, const voter_levels& voters);
+                                                 ballot epoch);
 
-  /// Returns whether an entry that raises the level is on its way.
-  [[nodiscard]] bool raises_level() const { return proposed_ && standing_.level == 0; }
+  /// V3: returns whether the level is too old to serve at, so that a leader raises it.
+  [[nodiscard]] bool is_level_old() const { return level() < registry::oldest_served_level; }
 
   /// B2: set while this leader grants nothing until it is given a floor above this token.
   [[nodiscard]] std::optional<std::uint64_t> needs_floor_above() const;
 
   /// The proposer did not take the entry.
-  void refused() { proposed_.reset(); }
+  void refused() { proposed_ = false; }
 
-  /// Returns whether a node may open a session.
+  /// Returns whether a node may open or renew a session.
   [[nodiscard]] bool admits_sessions() const;
 
   /// Returns the lines for the operator's log that have come up since the last call.
   [[nodiscard]] std::vector<std::string> take_notices();
 
 private:
-  [[nodiscard]] std::optional<paxos::entry> set_level(time_point now, ballot epoch,
-                                                      const voter_levels& voters);
+  [[nodiscard]] paxos::entry set_level(ballot epoch);
   [[nodiscard]] std::optional<paxos::entry> begin(time_point now, std::uint64_t unix_ms);
   [[nodiscard]] bool must_wait() const;
   /// B2: returns a token above those of the predecessor, if the time of day tells one.
@@ -83,10 +74,8 @@ private:
   founding_options options_;
   time_point started_;
   registry::standing standing_;
-  /// The phase in which the entry in flight was proposed.
-  std::optional<registry::cluster_phase> proposed_;
-  /// A founder runs a build of level 0, so the cluster starts as that build starts one.
-  bool stays_at_level_0_ = false;
+  /// An entry is in flight. It changes the level or the phase, or else is the last one.
+  bool proposed_ = false;
   bool needs_floor_ = false;
   std::string last_notice_;
   std::vector<std::string> notices_;

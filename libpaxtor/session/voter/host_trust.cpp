@@ -16,10 +16,6 @@ int waits_after_crashes(std::uint64_t crashes) {
   return host_trust::crash_wait_factor * static_cast<int>(1U << doublings);
 }
 
-bool needs_probe(const registry::session& host) {
-  return host.labels.contains(registry::needs_probe_label);
-}
-
 } // namespace
 
 void host_trust::look(time_point now, const registry::balance_view& view) {
@@ -45,8 +41,7 @@ void host_trust::look(time_point now, const registry::balance_view& view) {
       known.next_probe = now + probe_every;
       probes_.push_back({id, nodes.at(id).node, nodes.at(id).endpoint});
     }
-    const bool lacks_probe = known.probe_problem != "" && needs_probe(nodes.at(id));
-    if (now < known.proven_at || lacks_probe || known.pause.lasts(now))
+    if (now < known.proven_at || known.probe_problem != "" || known.pause.lasts(now))
       left_out_.insert(id);
   }
 }
@@ -84,9 +79,7 @@ std::string host_trust::trouble(time_point now, const registry::balance_view& vi
   const auto& known = found->second;
   const auto gets_none = "node " + record->name + " gets no moves";
   if (known.failed_probes >= failed_probes_to_warn)
-    return (needs_probe(*record) ? gets_none + ", because"
-                                 : "node " + record->name + " gets moves, although")
-           + " the leader cannot reach it at " + record->endpoint + " ("
+    return gets_none + ", because the leader cannot reach it at " + record->endpoint + " ("
            + known.probe_problem.value_or("") + "): check its option advertise, and the firewall";
   if (known.pause.lasts(now))
     return gets_none + " for a while, because " + known.failure;

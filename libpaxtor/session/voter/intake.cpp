@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/session/join/old_releases.hpp"
 #include "libpaxtor/session/voter/session_ttls.hpp"
 
 namespace paxtor::session {
@@ -29,9 +30,9 @@ void intake::on_submit(time_point now, const caller& from, submit&& request) {
       continue;
     }
     const bool opens = std::holds_alternative<registry::open_session>(next.command);
-    if (!admit(now, from, next.command) || (opens && !admit_ttl(from, next)))
+    if (!admit(now, from, next.command) || (opens && !admit_opening(from, next)))
       continue;
-    if (!opens || admits_sessions_)
+    if (!opens || io_.admits_sessions)
       gate_.submit(from.node, std::move(next.command), std::move(next.bytes), deferrable);
     else if (joining_.size() < max_joining) // A node that finds no room here asks again.
       joining_.insert_or_assign(from.node, std::move(next));
@@ -77,17 +78,17 @@ bool intake::admit(time_point now, const caller& from, const registry::command& 
   return permits_command(now, from, command);
 }
 
-bool intake::admit_ttl(const caller& from, submission& opening) {
+bool intake::admit_opening(const caller& from, submission& opening) {
   auto& request = std::get<registry::open_session>(opening.command);
-  if (auto why = check_session_ttl(request, io_.options); !why.empty()) {
+  auto why = check_session_release(request, from.is_relayed);
+  if (why.empty())
+    why = check_session_ttl(request, io_.options);
+  if (!why.empty()) {
     refuse(from.node, {}, seq{request.nth}, registry::status::conflict, std::move(why));
     return false;
   }
-  // Also below level 2, because the entry that raises the level may stand before this one.
-  if (io_.options.founding.level >= registry::own_ttl_level) {
-    complete_session_ttl(request, io_.options, from.link_ttl_ms);
-    opening.bytes = encode(opening.command);
-  }
+  request.max_ttl_ms = logged_ms(io_.options.longest_ttl()); // B1
+  opening.bytes = encode(opening.command);
   return true;
 }
 
@@ -100,11 +101,9 @@ void intake::refuse(node_id node, session_id session, seq number, registry::stat
   io_.out.send.push_back({node, answers{session, {std::move(refusal)}}});
 }
 
-void intake::admit_sessions(bool admitted) {
-  admits_sessions_ = admitted;
-  if (admitted && !joining_.empty())
-    for (auto& [node, opening] : std::exchange(joining_, {}))
-      proposals_.submit(node, opening.command, std::move(opening.bytes));
+void intake::admit_joining() {
+  for (auto& [node, opening] : std::exchange(joining_, {}))
+    proposals_.submit(node, opening.command, std::move(opening.bytes));
 }
 
 void intake::on_refused(const service_output::proposal& proposal) {
@@ -134,7 +133,7 @@ bool intake::permits(time_point now, const caller& from, const node_message& mes
     return true;
   const auto verdict = judge_call(now, from, summary, {});
   if (verdict == rights::verdict::forbidden)
-    io_.out.send.push_back({from.node, refusal_of(message)});
+    io_.out.send.push_back({from.node, refusal_of(message, from.certificate_name)});
   return verdict == rights::verdict::allowed;
 }
 
@@ -148,7 +147,7 @@ bool intake::permits_command(time_point now, const caller& from, const registry:
   if (!registry::is_hosts_work(command) || !lessor_.is_host(origin->session))
     return permits_call(now, from, command, summary);
   const auto* save = std::get_if<registry::save>(&command);
-  if (save == nullptr || !from.operator_name.value_or("").empty())
+  if (save == nullptr || !from.operator_name.empty())
     return true;
   io_.out.reads.push_back({from.node, 0, registry::query_state{save->kind, save->key, {}, 1},
                            io_.applied, nullptr,
@@ -176,15 +175,13 @@ bool intake::permits_call(time_point now, const caller& from, const registry::co
     judge_call(now, from, summary, registry::is_repeatable(command) ? seq{} : origin.number);
   if (verdict == rights::verdict::forbidden)
     refuse(from.node, origin.session, origin.number, registry::status::forbidden,
-           describe_forbidden(summary));
+           describe_forbidden(summary, from.certificate_name));
   return verdict == rights::verdict::allowed;
 }
 
 rights::verdict intake::judge_call(time_point now, const caller& from, const std::string& summary,
                                    seq number) {
   const auto verdict = rights_.judge(now, from, summary, number);
-  if (verdict == rights::verdict::unknown)
-    ++io_.dropped;
   for (const auto& call : rights_.take_records()) {
     io_.out.notices.push_back(describe_call(call, lessor_.name_of(call.node)));
     if (registry::level_of(call) <= io_.level)

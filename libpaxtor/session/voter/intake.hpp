@@ -47,8 +47,8 @@ public:
   /// Sends all nodes that wait here to the next leader.
   void end_epoch();
 
-  /// While `admitted` is false, requests to open a session wait here.
-  void admit_sessions(bool admitted);
+  /// Proposes the openings of sessions that have waited for `service_io::admits_sessions`.
+  void admit_joining();
 
 private:
   /// A command and its encoding.
@@ -60,8 +60,8 @@ private:
   /// True if the command may be proposed now. Otherwise it is answered, counted as dropped, or
   /// comes back in `on_judged`.
   [[nodiscard]] bool admit(time_point now, const caller& from, const registry::command& command);
-  /// S8: also completes the ttl in `opening`.
-  [[nodiscard]] bool admit_ttl(const caller& from, submission& opening);
+  /// V3, S8: also adds the leader's longest ttl to `opening`.
+  [[nodiscard]] bool admit_opening(const caller& from, submission& opening);
   /// S6: as `permits`. REQUIRES: the command is valid, and of an open session of `from`.
   [[nodiscard]] bool permits_command(time_point now, const caller& from,
                                      const registry::command& command);
@@ -81,9 +81,8 @@ private:
   rights rights_;
   /// F4: certificates that are proposed and not applied yet, by their encoding, and who asked.
   std::map<std::string, std::set<node_id>> certifying_;
-  /// `open_session` commands that wait for `admit_sessions`.
+  /// `open_session` commands that wait for `admit_joining`.
   std::map<node_id, submission> joining_;
-  bool admits_sessions_ = true;
 };
 
 } // namespace paxtor::session

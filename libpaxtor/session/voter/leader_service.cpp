@@ -43,6 +43,13 @@ void leader_service::applied(time_point now, const applied_note& note) {
     intake_.on_judged(now, save);
 }
 
+void leader_service::admit_sessions(bool admitted) {
+  if (std::exchange(io_.admits_sessions, admitted) || !admitted)
+    return;
+  intake_.admit_joining();
+  lessor_.settle_held();
+}
+
 void leader_service::on_event(time_point now, const registry::session_event& event) {
   std::visit(paxos::overloaded{
                [&](const registry::session_opened& opened) { lessor_.on_opened(now, opened); },

@@ -59,8 +59,8 @@ public:
   /// `unix_ms`: the time of day, for alarms (C5) and for people. 0: it is not known.
   void tick(time_point now, std::uint64_t unix_ms = 0);
 
-  /// While `admitted` is false, requests to open a session wait.
-  void admit_sessions(bool admitted) { intake_.admit_sessions(admitted); }
+  /// While `admitted` is false, requests to open or renew a session wait.
+  void admit_sessions(bool admitted);
 
   /// True if all that was proposed in this epoch is decided. Call it before take_output().
   void log_is_idle(bool idle) { proposals_.log_is_idle(idle); }

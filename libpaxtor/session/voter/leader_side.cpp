@@ -47,11 +47,10 @@ leader_side::leader_side(const paxos::recovered& state, const paxos::configurati
                          const lease_options& leases, generator random, time_point now)
     : self_(state.self),
       now_(now),
-      knows_succession_(leases.founding.level > 0),
       leases_(leases),
       proposer_(make_proposer(state, initial, times, bounds, random, now)),
       service_(state.self, leases),
-      membership_(state.self, times, leases.founding.level),
+      membership_(state.self, times),
       founding_(leases, now),
       kept_(times.election_min) {
   service_.admit_sessions(founding_.admits_sessions());
@@ -65,7 +64,7 @@ void leader_side::step(time_point now, voter_id from, const paxos::message& mess
 void leader_side::step(time_point now, node_frame frame, certificate_identity certificate) {
   now_ = std::max(now_, now);
   name_by_certificate(frame, std::move(certificate));
-  if (knows_succession_ && (!state().leading || proposer_.hands_over())) {
+  if (!state().leading || proposer_.hands_over()) {
     if (const auto* ended = std::get_if<certify>(&frame.what))
       proposer_.process_ended(now_, {ended->proof.node, ended->proof.secret});
     if (!canary("REQUESTS_NOT_KEPT"))
@@ -97,12 +96,9 @@ void leader_side::route(node_frame frame) {
 }
 
 grant_terms leader_side::terms() const {
-  grant_terms result{.needs_token_floor_above = founding_.needs_floor_above()};
-  if (founding_.level() >= registry::own_ttl_level) {
-    result.min_ttl = std::chrono::milliseconds{logged_ms(leases_.shortest_ttl())};
-    result.max_ttl = std::chrono::milliseconds{logged_ms(leases_.longest_ttl())};
-  }
-  return result;
+  return {.min_ttl = std::chrono::milliseconds{logged_ms(leases_.shortest_ttl())},
+          .max_ttl = std::chrono::milliseconds{logged_ms(leases_.longest_ttl())},
+          .needs_token_floor_above = founding_.needs_floor_above()};
 }
 
 void leader_side::applied(time_point now, const std::vector<applied_note>& notes) {
@@ -127,14 +123,12 @@ void leader_side::introduce(std::string name, std::string address) {
 }
 
 void leader_side::set_seal(paxos::process_seal seal) {
-  if (knows_succession_)
-    proposer_.set_seal(std::move(seal));
+  proposer_.set_seal(std::move(seal));
 }
 
 void leader_side::retire(time_point now) {
   now_ = std::max(now_, now);
-  if (knows_succession_)
-    proposer_.retire(now_);
+  proposer_.retire(now_);
 }
 
 void leader_side::tick(time_point now, std::uint64_t unix_ms) {
@@ -228,14 +222,15 @@ void leader_side::propose_command(service_output::proposal& proposal) {
 bool leader_side::pump_founding() {
   std::optional<paxos::entry> entry;
   if (founding_.has_work() && service_.barrier_passed() && voters_are_settled()) {
-    entry = founding_.next(now_, wall_.ms_at(now_), state().at, membership_.levels());
+    entry = founding_.next(now_, wall_.ms_at(now_), state().at);
     move_behind(out_.notices, founding_.take_notices());
   }
   const bool proposed = entry && propose(*entry);
   if (entry && !proposed)
     founding_.refused();
   service_.admit_sessions(founding_.admits_sessions());
-  membership_.level_is(founding_.level(), service_.barrier_passed() && !founding_.raises_level());
+  const bool raises = state().leading && founding_.is_level_old();
+  membership_.level_is(founding_.level(), service_.epoch() == state().at && !raises);
   return proposed;
 }
 

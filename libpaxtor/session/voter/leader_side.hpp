@@ -119,8 +119,6 @@ private:
 
   voter_id self_;
   time_point now_;
-  /// False for a voter that behaves as Paxtor 0.1.0, which has no L7, L8 and S7.
-  bool knows_succession_;
   lease_options leases_;
   paxos::proposer proposer_;
   leader_service service_;

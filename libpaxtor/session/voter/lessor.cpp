@@ -54,7 +54,7 @@ void lessor::end_epoch() {
 }
 
 void lessor::announce() {
-  if (io_.options.founding.level == 0 || canary("NEW_LEADER_IS_SILENT"))
+  if (canary("NEW_LEADER_IS_SILENT"))
     return;
   for (const auto& [id, session] : sessions_)
     io_.out.send.push_back({session.node, renewed{id, 0, io_.leadership.at, io_.level}});
@@ -78,6 +78,10 @@ void lessor::on_closed(const registry::session_closed& what) {
 
 void lessor::on_applied(const applied_note& note) {
   shared_ttl_ms_ = note.standing.ttls.shared_ms;
+  settle_held();
+}
+
+void lessor::settle_held() {
   for (auto& x : std::exchange(held_, {}))
     settle(std::move(x));
 }
@@ -160,7 +164,7 @@ void lessor::settle(confirmed_renew&& what) {
   // S2: nothing before the own epoch is applied. That a session is over is known for sure only when
   // all that was decided by the confirmation is applied: its opening may be among it.
   const bool too_early = !io_.barrier_passed() && !canary("RENEWED_BEFORE_EPOCH");
-  if (too_early || (!known && io_.applied < what.upto)) {
+  if (too_early || !io_.admits_sessions || (!known && io_.applied < what.upto)) {
     held_.push_back(std::move(what));
     return;
   }
@@ -273,7 +277,7 @@ void lessor::time_of_day_is(wall_reading wall) {
     // It counts as 0, so that the first few nodes that find a new leader do not decide alone.
     if (!session.clock)
       times.push_back(0);
-    else if (session.clock->unix_ms != 0) // A node before 0.3.0, or a new one, has told none.
+    else if (session.clock->unix_ms != 0) // A new one has told none.
       times.push_back(session.clock->ms_at(wall.at));
   }
   if (times.empty() || canary("LEADERS_CLOCK_DECIDES")) {

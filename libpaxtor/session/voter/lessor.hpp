@@ -43,6 +43,8 @@ public:
   void on_closed(const registry::session_closed& what);
   /// Call it after the note's events.
   void on_applied(const applied_note& note);
+  /// Answers the confirmed renewals that need wait no longer.
+  void settle_held();
 
   /// Both REQUIRE that this voter leads.
   void on_renew(time_point now, node_id from, const renew& what);

@@ -58,22 +58,10 @@ void membership::level_is(std::uint64_t level, bool current) {
   level_ = level;
   level_is_current_ = current;
   raising_ = raising_ && level_ < own_level_;
-}
-
-voter_levels membership::levels() const {
-  voter_levels result{own_level_, {}};
-  auto all = voters_.members;
-  if (pending_)
-    all.insert(all.end(), pending_->members.begin(), pending_->members.end());
-  for (const auto& voter : all) {
-    if (voter.id == self_)
-      continue;
-    if (const auto heard = known_.find(voter.id); heard != known_.end())
-      result.lowest = std::min(result.lowest, heard->second.what.level);
-    else
-      result.unheard.push_back(voter.name);
-  }
-  return result;
+  if (!current || level >= registry::oldest_served_level)
+    old_level_since_.reset();
+  else if (!old_level_since_)
+    old_level_since_ = now_;
 }
 
 // -- what the others say of this voter ------------------------------------------------------------
@@ -147,6 +135,14 @@ void membership::report() {
   for (auto id : to)
     if (id != self_)
       out_.reports.push_back({id, mine});
+}
+
+void membership::ask_for_served_level() {
+  // A leader of this release has raised the level by then. Nobody waits for the answer.
+  if (old_level_since_ && now_ - *old_level_since_ > alive_within_ && voters_.contains(self_)
+      && state_.leader.valid())
+    out_.reports.push_back(
+      {state_.leader, change_voters{0, voter_change::raise_level, {}, {}, {}}});
 }
 
 // -- what is known of the others ------------------------------------------------------------------
@@ -441,11 +437,6 @@ membership::ruling membership::raise_level() const {
   return {outcome::waiting, "feature level " + level + " is being decided", {}, true};
 }
 
-bool membership::ignores_offers(voter_id id) const {
-  const auto reported = known_.find(id);
-  return reported != known_.end() && reported->second.what.level == 0;
-}
-
 membership::ruling membership::move_leader(const std::string& name) const {
   const auto* successor = member(name);
   if (successor == nullptr)
@@ -454,10 +445,6 @@ membership::ruling membership::move_leader(const std::string& name) const {
   if (successor->id == self_)
     return settled_ ? ruling{outcome::done, name + " is the leader", {}}
                     : ruling{outcome::waiting, "the new leader is still recovering the log", {}};
-  if (ignores_offers(successor->id))
-    return {outcome::refused,
-            name + " runs a version of Paxtor that cannot take over from a leader: upgrade it",
-            {}};
   if (now_ - judging_since_ <= alive_within_)
     return {outcome::waiting, name + " is taking over", {}, false, {successor->id}};
   return {outcome::refused,
@@ -470,11 +457,11 @@ membership::ruling membership::move_leader(const std::string& name) const {
 }
 
 membership::ruling membership::hand_over_first(ruling verdict, wish& removal) const {
-  if (own_level_ == 0 || !verdict.next || verdict.next->contains(self_))
+  if (!verdict.next || verdict.next->contains(self_))
     return verdict;
   std::vector<voter_id> successors;
   for (const auto& voter : verdict.next->members)
-    if (voters_.contains(voter.id) && alive(voter.id) && !ignores_offers(voter.id))
+    if (voters_.contains(voter.id) && alive(voter.id))
       successors.push_back(voter.id);
   removal.offered = removal.offered.value_or(now_);
   if (successors.empty() || now_ - *removal.offered > alive_within_
@@ -518,8 +505,6 @@ membership::ruling membership::judge(const change_voters& what) const {
     case voter_change::raise_level:
       return raise_level();
     case voter_change::move_leader:
-      if (own_level_ == 0)
-        break;
       return move_leader(what.name);
   }
   return {
@@ -602,6 +587,7 @@ void membership::tick(time_point now) {
     return;
   report_at_ = now + report_every_;
   report();
+  ask_for_served_level();
 }
 
 // -- answers --------------------------------------------------------------------------------------

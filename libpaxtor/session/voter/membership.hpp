@@ -12,7 +12,7 @@
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/paxos/config.hpp"
 #include "libpaxtor/paxos/output.hpp"
-#include "libpaxtor/session/voter/founding.hpp"
+#include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/session/voter/voter_news.hpp"
 #include "libpaxtor/session/wire/messages.hpp"
 
@@ -34,7 +34,7 @@ struct membership_output {
   std::vector<voter_id> successors;
   /// Answers to nodes.
   std::vector<to_node> send;
-  /// What this voter says of itself to other voters.
+  /// What this voter says of itself to other voters, and asks of the leader.
   std::vector<to_voter> reports;
 };
 
@@ -62,14 +62,12 @@ public:
   static constexpr std::size_t max_text = 255;
 
   /// `own_level`: the highest feature level that this voter applies.
-  membership(voter_id self, const paxos::timing& times, std::uint64_t own_level = 0);
+  membership(voter_id self, const paxos::timing& times,
+             std::uint64_t own_level = registry::newest_level);
 
-  /// V1: the cluster's level as applied here. `current`: this leader has applied its epoch's entry,
-  /// and `founding` has no entry on its way that raises the level.
+  /// V1: the cluster's level as applied here. `current`: this voter has applied the entry of the
+  /// leader's epoch, and its `founding` is not about to raise the level.
   void level_is(std::uint64_t level, bool current);
-
-  /// What the voters have reported of their builds.
-  [[nodiscard]] voter_levels levels() const;
 
   /// What this voter says of itself: its node's name and where it listens.
   void introduce(std::string name, std::string address);
@@ -142,8 +140,6 @@ private:
   /// L7: a leader hands its role over before it is removed. Returns `verdict` if that does not
   /// remove it, or if nobody takes the role in time.
   [[nodiscard]] ruling hand_over_first(ruling verdict, wish& removal) const;
-  /// Its build is known to ignore offers.
-  [[nodiscard]] bool ignores_offers(voter_id id) const;
   [[nodiscard]] ruling admit(const std::string& name, const std::string& address,
                              const std::string& leaves) const;
   /// As `next` if it may be proposed now.
@@ -167,6 +163,8 @@ private:
   [[nodiscard]] bool complete() const;
   [[nodiscard]] voter_set describe(ruling what) const;
   void report();
+  /// V3: a leader of 0.9.0 raises an old level only when it is asked to.
+  void ask_for_served_level();
 
   voter_id self_;
   duration report_every_;
@@ -178,6 +176,8 @@ private:
   bool level_is_current_ = true;
   /// A `set_level` was proposed in this epoch, and is not applied yet.
   bool raising_ = false;
+  /// Since when this voter has followed a leader that keeps a level at which no node serves.
+  std::optional<time_point> old_level_since_;
 
   paxos::leadership state_;
   time_point now_{};

@@ -2,25 +2,13 @@
 
 #include <algorithm>
 
-#include "libpaxtor/base/text.hpp"
-
 namespace paxtor::session {
-
-namespace {
-
-/// An older host takes an offer for an order, and kills an instance whose backlog takes too long.
-bool can_decline(const registry::session& host) {
-  const auto version = host.labels.find(registry::version_label);
-  return version != host.labels.end() && parse_release(version->second) >= release_number(0, 9);
-}
-
-} // namespace
 
 void offer_book::on_planned(time_point now, const registry::balance_view& view,
                             const std::vector<registry::balance_step::move>& moves) {
   for (const auto& move : moves) {
     const auto& host = *view.records.host_of(view.records.all().at(move.name));
-    open_.push_back({move, host.id, can_decline(host) ? now + is_slow_after : time_point::max()});
+    open_.push_back({move, host.id, now + is_slow_after});
   }
 }
 

@@ -35,7 +35,7 @@ public:
   [[nodiscard]] bool is_paused(time_point now, const term& name,
                                const registry::singleton& record) const;
   [[nodiscard]] std::size_t open() const { return open_.size(); }
-  /// The slow offers to hosts that can decline. They cost nothing while they wait.
+  /// The slow offers. They cost nothing while they wait.
   [[nodiscard]] std::size_t behind_backlog(time_point now,
                                            const registry::balance_view& view) const;
   /// True if a singleton has moved since the last call.

@@ -148,7 +148,7 @@ void registrar::apply(const std::vector<paxos::decided_entry>& entries,
         && result.answers.back().what.code == registry::status::name_taken)
       add_name_holder(entry, result.answers.back().what);
     if (state_comparison::notes(entry.at)
-        && machine_.standing().level >= registry::stored_cells_level)
+        && machine_.standing().level >= registry::oldest_served_level)
       comparison_.note(checksums_at(entry.at));
     if (entry.what.kind == paxos::entry_kind::configure)
       if (auto voters = paxos::configuration_of(entry.what))

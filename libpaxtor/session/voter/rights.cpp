@@ -17,9 +17,9 @@ void name_by_certificate(node_frame& frame, certificate_identity certificate) {
 
 caller caller_of(const node_frame& frame) {
   return {.node = frame.from,
-          .operator_name = frame.operator_name,
+          .operator_name = frame.operator_name ? *frame.operator_name : std::string_view{},
           .certificate_name = frame.certificate_name,
-          .link_ttl_ms = frame.relayed_by.valid() ? frame.relay_ttl_ms : 0};
+          .is_relayed = frame.relayed_by.valid()};
 }
 
 std::string operator_call_in(const node_message& message) {
@@ -30,9 +30,14 @@ std::string operator_call_in(const node_message& message) {
   return registry::operator_call_of(message, {});
 }
 
-std::string describe_forbidden(const std::string& summary) {
+std::string describe_forbidden(const std::string& summary, std::string_view certificate_name) {
+  const std::string name{certificate_name.substr(0, registry::max_note_bytes)};
   return "only an operator may " + summary
-         + ": use an operator's certificate ('paxtor certs issue operator NAME' makes one)";
+         + (name.empty() ? "" : ", and the certificate " + name + " names no operator")
+         + ": use an operator's certificate ('paxtor certs issue operator NAME' makes one; your "
+           "own "
+           "authority adds URI:paxtor-operator://CLUSTER/NAME), or let every node do that with "
+           "--require-operator=off on all voters";
 }
 
 std::string describe_call(const registry::record_call& call, const std::string& node) {
@@ -43,24 +48,18 @@ std::string describe_call(const registry::record_call& call, const std::string& 
          + " is no operator, and may not " + call.summary;
 }
 
-voter_message refusal_of(const node_message& message) {
-  const auto why = describe_forbidden(operator_call_in(message));
+voter_message refusal_of(const node_message& message, std::string_view certificate_name) {
+  const auto why = describe_forbidden(operator_call_in(message), certificate_name);
   if (const auto* request = std::get_if<certify>(&message))
     return certified{request->proof.node, request->proof.session, 0, why, true};
   if (const auto* question = std::get_if<read>(&message))
     return read_answer{question->id, {}, why};
-  // Nodes of Paxtor 0.1.0 show this report.
-  voter_set report;
-  report.state = change_state::refused;
-  report.why = why;
-  return read_answer{std::get<change_voters>(message).id, registry::encode(report), why};
+  return read_answer{std::get<change_voters>(message).id, {}, why};
 }
 
 rights::verdict rights::judge(time_point now, const caller& from, const std::string& summary,
                               seq number) {
-  if (!from.operator_name)
-    return canary("OLD_RELAY_VOUCHES") ? verdict::allowed : verdict::unknown;
-  const std::string name{from.operator_name->substr(0, registry::max_note_bytes)};
+  const std::string name{from.operator_name.substr(0, registry::max_note_bytes)};
   if (recent_.size() >= max_recent)
     recent_.clear();
   const auto [last, first] = recent_.try_emplace({from.node, name, summary, number}, now);

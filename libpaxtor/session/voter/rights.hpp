@@ -7,7 +7,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -23,13 +22,12 @@ namespace paxtor::session {
 /// The node that a request comes from.
 struct caller {
   node_id node;
-  /// The operator that its certificate names; empty: none. No value: a voter of Paxtor 0.1.0 has
-  /// relayed the request, so nothing is known of the certificate.
-  std::optional<std::string_view> operator_name = std::string_view{};
+  /// The operator that its certificate names; empty: none.
+  std::string_view operator_name{};
   /// The subject of its certificate, for the record of a refusal. May be empty.
   std::string_view certificate_name{};
-  /// S8: the ttl of the voter that passed the message on. 0: none did, or it did not tell.
-  std::uint64_t link_ttl_ms = 0;
+  /// Another voter has the link with that node.
+  bool is_relayed = false;
 };
 
 /// A node can write any name into its frame. So the voter that has the node's link replaces the
@@ -45,13 +43,15 @@ void name_by_certificate(node_frame& frame, certificate_identity certificate);
 [[nodiscard]] std::string operator_call_in(const node_message& message);
 
 /// The error text for a caller that is no operator.
-[[nodiscard]] std::string describe_forbidden(const std::string& summary);
+[[nodiscard]] std::string describe_forbidden(const std::string& summary,
+                                             std::string_view certificate_name);
 
 /// The leader's log line for a call from the node of this name.
 [[nodiscard]] std::string describe_call(const registry::record_call& call, const std::string& node);
 
 /// The answer to a forbidden `message`. REQUIRES: `operator_call_in(message)` is not empty.
-[[nodiscard]] voter_message refusal_of(const node_message& message);
+[[nodiscard]] voter_message refusal_of(const node_message& message,
+                                       std::string_view certificate_name);
 
 /// Judges operators' calls on the leader. `intake` owns it.
 class rights {
@@ -62,13 +62,7 @@ public:
   /// Calls that are remembered for that.
   static constexpr std::size_t max_recent = 1024;
 
-  enum class verdict : std::uint8_t {
-    allowed,
-    forbidden,
-    /// The call must be dropped without an answer. The old relay has told its node who leads, and
-    /// a refusal could overtake the copy that the node sends directly.
-    unknown,
-  };
+  enum class verdict : std::uint8_t { allowed, forbidden };
 
   /// `number` tells apart two calls with the same summary that each take effect; otherwise it is
   /// not valid().

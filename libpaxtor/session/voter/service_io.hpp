@@ -50,6 +50,8 @@ struct service_io {
   ballot epoch{};
   slot applied{};
   std::uint64_t level = 0;
+  /// False: openings and renewals of sessions wait (B1, V3).
+  bool admits_sessions = true;
 
   service_output out{};
   /// Commands and messages that were refused without an answer.

@@ -2,7 +2,6 @@
 
 #include <chrono>
 
-#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/text.hpp"
 
 namespace paxtor::session {
@@ -21,14 +20,6 @@ std::string check_session_ttl(const registry::open_session& request, const lease
          + (shortest == longest ? "only " : text(shortest) + " to ") + text(longest)
          + ": change this node's --ttl, or restart the voters one by one with --"
          + (request.ttl_ms < shortest ? "min-ttl " : "max-ttl ") + text(request.ttl_ms);
-}
-
-void complete_session_ttl(registry::open_session& request, const lease_options& leader,
-                          std::uint64_t link_ttl_ms) {
-  if (request.ttl_ms == 0)
-    request.ttl_ms =
-      link_ttl_ms != 0 && !canary("RELAYS_TTL_IGNORED") ? link_ttl_ms : logged_ms(leader.ttl);
-  request.max_ttl_ms = logged_ms(leader.longest_ttl());
 }
 
 } // namespace paxtor::session

@@ -163,10 +163,6 @@ bool is_urgent(std::string_view bytes) {
   return reply != nullptr && is_any_of<renewed>(reply->what);
 }
 
-bool reads_pieces(const hello_frame& hello) {
-  return hello.newest_level != 0 && !canary("LONG_FRAMES_STAY_WHOLE");
-}
-
 std::string_view to_string(frame_error what) {
   switch (what) {
     case frame_error::none:

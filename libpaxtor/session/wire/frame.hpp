@@ -48,7 +48,7 @@ struct hello_frame {
   version_range versions;                  ///< what this node reads
   voters_now voters{};                     ///< who votes, as far as this node knows
   paxos::openings_note openings{};         ///< of voters' stores (L5)
-  std::uint32_t caf_version = 0;           ///< 1706 for 0.17.6; 0 if its release sends none
+  std::uint32_t caf_version = 0;           ///< 1706 for 0.17.6
   /// The voters by the sender's store at its start. They may be old, so no node follows them.
   voters_now stored{};
   paxos::configuration listed{}; ///< the sender's --voters list, without ids
@@ -57,17 +57,17 @@ struct hello_frame {
   std::vector<std::string> outdated{};
   std::vector<std::string> warnings{};
   /// For `paxtor status`: how many certificates the sender's revocation lists have, and a digest of
-  /// them. The digest is 0 without TLS, and if its release sends none.
+  /// them. The digest is 0 without TLS.
   std::uint64_t revoked_count = 0;
   std::uint64_t revoked_digest = 0;
-  /// V1: the highest feature level of the sender's build. 0: it is older than 0.3.0.
+  /// V3: the highest feature level of the sender's build. 0: it is older than 0.3.0.
   std::uint64_t newest_level = 0;
   /// From a voter: the cluster's feature level, if it has learned one. The level never falls.
   std::optional<std::uint64_t> level{};
   /// Random bytes of a voter's process, which readers do not get. With them, two nodes recognize
   /// each other as members on a connection of their program.
   std::string member_secret{};
-  /// R20: the sender's host reads requests for passages and reports of overflows, as since 0.7.0.
+  /// Always set: a node of 0.9.0 sends requests for passages and reports of overflows only then.
   bool opens_passages = false;
   /// L9, from a voter: where it is, and the voters that it is linked with.
   std::vector<address_hint> hints{};
@@ -78,8 +78,6 @@ struct hello_frame {
   }
   /// A voter whose log is new: the voter of its name is still the one with the lost log.
   [[nodiscard]] bool awaits_vote() const;
-  /// R15: the sender reads batches of calls, as all builds since 0.4.0 do.
-  [[nodiscard]] bool takes_calls() const { return newest_level >= 3; }
   void fields(auto& archive) {
     archive(cluster_name, cluster, node, node_name, voter, endpoint, ttl_us, initial_voters,
             versions, voters, openings, caf_version, stored, listed, outdated, warnings,
@@ -123,12 +121,11 @@ struct node_frame {
   voter_id relayed_by;
   node_message what;
   /// S6: the operator that the certificate of `from` names; empty: none. The voter that gets the
-  /// frame from the node sets it, whatever the node wrote. A relay of Paxtor 0.1.0 leaves it out.
+  /// frame from the node sets it, whatever the node wrote.
   std::optional<std::string> operator_name{};
-  /// That certificate's subject, set in the same way. A relay of Paxtor 0.2.0 leaves it out.
+  /// That certificate's subject, set in the same way.
   std::string certificate_name{};
-  /// S8: the ttl of the voter in `relayed_by`. A node before 0.3.0 has the same, or they would not
-  /// be linked. A relay before 0.3.0 leaves it out.
+  /// The ttl of the voter in `relayed_by`. Only a leader of 0.9.0 reads it.
   std::uint64_t relay_ttl_ms = 0;
   void fields(auto& archive) {
     archive(cluster, from, relayed_by, what, unless_default{operator_name},
@@ -168,9 +165,6 @@ enum class frame_error : std::uint8_t { none, too_large, not_ours, other_version
 
 /// F7: true for an encoded frame that leases depend on, and that overtakes all others on a link.
 [[nodiscard]] bool is_urgent(std::string_view bytes);
-
-/// F7: true if the sender of this hello reads long frames in pieces. Paxtor 0.2.0 does not.
-[[nodiscard]] bool reads_pieces(const hello_frame& hello);
 
 /// The version that these bytes say they have; 0 if they are no frame.
 [[nodiscard]] std::uint8_t version_in(std::string_view bytes);

@@ -37,11 +37,8 @@ inline constexpr duration usual_min_ttl = std::chrono::seconds{2};
 /// JavaScript and other readers of JSON hold integers exactly.
 inline constexpr std::uint64_t max_token_base = (std::uint64_t{1} << 53) - (std::uint64_t{1} << 48);
 
-/// How a voter founds and upgrades a cluster.
+/// How a voter founds a cluster.
 struct founding_options {
-  /// V1: the highest feature level that this voter applies. A node sets registry::newest_level; at
-  /// 0 the voter behaves as Paxtor 0.1.0 does.
-  std::uint64_t level = 0;
   /// B1: no earlier cluster can exist at these addresses, so a new one need not wait.
   bool first_start = false;
   /// B2: no fencing token is to be lower.

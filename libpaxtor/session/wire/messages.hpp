@@ -24,8 +24,8 @@ namespace paxtor::session {
 struct submit {
   std::vector<std::string> commands;
   /// Positions in `commands`, rising: acquires that may rest if they can only be queued. The
-  /// cluster has not heard of their owners before, and they have time. Since 0.5.0 also reports of
-  /// starts that nobody waits for.
+  /// cluster has not heard of their owners before, and they have time. Also reports of starts
+  /// that nobody waits for.
   std::vector<std::uint32_t> patient{};
   void fields(auto& archive) { archive(commands, patient); }
 };
@@ -113,7 +113,7 @@ struct voter_report {
   slot decided_upto;
   /// The last slot that a durable snapshot covers.
   slot stored_upto;
-  /// V1: the highest feature level that its build applies. Paxtor 0.1.0 says nothing, which is 0.
+  /// V1: the highest feature level that its build applies.
   std::uint64_t level = 0;
   store_condition store{};
   void fields(auto& archive) {
@@ -137,7 +137,7 @@ struct renewed {
   session_id session;
   std::uint64_t n = 0;
   ballot by;
-  /// V1: the feature level in force. Paxtor 0.1.0 says nothing, which is 0.
+  /// V1: the feature level in force.
   std::uint64_t level = 0;
   /// As in node_report.
   std::optional<std::chrono::milliseconds> clock_offset{};
@@ -158,7 +158,7 @@ struct session_over {
 struct read_answer {
   std::uint64_t id = 0;
   std::string what; ///< encode(registry::report)
-  /// S6: why the leader has refused an operator's call. Paxtor 0.1.0 reads only `what`.
+  /// S6: why the leader has refused an operator's call.
   std::string forbidden{};
   void fields(auto& archive) { archive(id, what, unless_default{forbidden}); }
 };

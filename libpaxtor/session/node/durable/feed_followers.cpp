@@ -88,12 +88,6 @@ bool feed_followers::on_replied(time_point now, const replied& outcome) {
     return true;
   const auto& page = std::get<registry::feed_page>(*outcome.what);
   auto& cursor = state->request.after;
-  // A leader before 0.7.0 sends no rows, yet its position lies behind them (D10).
-  if (state->request.filter.key == registry::all_rows_key && page.changes.empty()
-      && !canary("ROW_FEED_TAKES_OLD_CURSOR")) {
-    answer(*state, {follower, {outcome.what, &page}, cursor});
-    return true;
-  }
   const bool is_foreign =
     cursor.cluster != cluster_ && !page.reset && !canary("CURSOR_FITS_ANY_CLUSTER");
   cursor = is_foreign ? feed_cursor{} : feed_cursor{cluster_, page.next};

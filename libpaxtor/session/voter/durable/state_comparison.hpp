@@ -46,7 +46,7 @@ public:
 private:
   using checksums = std::map<index, std::uint64_t>;
 
-  /// One kind of checksum. A voter of 0.3.0 tells only that of its cells.
+  /// One kind of checksum.
   struct series {
     checksums own;
     std::map<voter_id, checksums> others;
