@@ -90,9 +90,8 @@ void route_table::on_link_down(const node_key& peer) {
   for (auto next = routes_.begin(); next != routes_.end();) {
     const auto known = next++;
     std::erase_if(known->second.ways, [&](const auto& offer) { return offer.way == peer; });
-    const auto is_its = [&](const auto& held) { return held.first.peer == peer; };
     if (auto& lost = known->second.lost_holders;
-        std::erase_if(known->second.holders, is_its) > 0 && !known->second.cost.is_outside
+        known->second.holders.erase(peer) > 0 && !known->second.cost.is_outside
         && std::ranges::count(lost, peer) == 0 && !canary("LOST_WIRE_FREES_ACTORS"))
       lost.push_back(peer);
     // Open requests learn of a lost wire by the end of its handles (R8), so no relay replaces it.
@@ -205,17 +204,16 @@ std::optional<route_cost> route_table::on_sent(const node_key& peer, const actor
   const auto known = find_or_add_local(actor);
   if (known == routes_.end())
     return std::nullopt;
-  auto& held = known->second.holders[{peer, peer}];
-  held = {serial, held.is_monitoring || serial != 0};
+  known->second.holders[peer] = serial;
   return known->second.cost;
 }
 
-bool route_table::on_monitor(const holder& asker, const actor_key& actor) {
+bool route_table::on_monitor(const node_key& peer, const actor_key& actor) {
   const auto known = find_or_add_local(actor);
   // Two nodes must not wait for each other's report.
-  if (known == routes_.end() || way_to(actor, false) == asker.peer)
+  if (known == routes_.end() || way_to(actor, false) == peer)
     return false;
-  known->second.holders[asker].is_monitoring = true;
+  known->second.holders.try_emplace(peer, 0);
   return true;
 }
 
@@ -225,8 +223,8 @@ void route_table::on_release(const node_key& peer, const actor_key& actor, std::
     return;
   auto& holders = known->second.holders;
   // The release may have crossed a later copy of the handle, which gets its own.
-  if (const auto held = holders.find({peer, peer});
-      held != holders.end() && (held->second.serial <= serial || canary("RELEASE_IGNORES_SERIAL")))
+  if (const auto held = holders.find(peer);
+      held != holders.end() && (held->second <= serial || canary("RELEASE_IGNORES_SERIAL")))
     holders.erase(held);
   if (is_spent(*known))
     forget(known);
@@ -253,9 +251,8 @@ bool route_table::is_spent(const entry& known) const {
 
 void route_table::forget(route_map::iterator known) {
   release_ways(*known);
-  for (const auto& [observer, held] : known->second.holders)
-    if (held.is_monitoring)
-      output_.downs.emplace_back(observer, known->first);
+  for (const auto& [peer, serial] : known->second.holders)
+    output_.downs.emplace_back(peer, known->first);
   output_.forgotten.push_back(known->first);
   routes_.erase(known);
 }

@@ -35,7 +35,7 @@ struct actor_key {
 
 /// How far an actor is from a node. Less is better.
 struct route_cost {
-  /// Part of the way is chosen by CAF or by an earlier release, and may lead back to this node.
+  /// Part of the way is chosen by CAF or was never offered, and may lead back to this node.
   static constexpr std::uint8_t unknown_hops = 255;
 
   /// The way ends on a connection of a program.
@@ -64,22 +64,14 @@ struct route_offer {
 /// program's connections.
 class route_table {
 public:
-  /// `observer` is `peer`, or a node behind it if that runs an earlier release.
-  struct holder {
-    node_key peer{};
-    node_key observer{};
-
-    auto operator<=>(const holder&) const = default;
-  };
-
   /// For each peer, a position in the frames to it. The numbers grow, also from wire to wire.
   using marks = std::map<node_key, std::uint64_t>;
 
   struct output {
     /// Ask the peer to keep the actor, and to report its end.
     std::vector<std::pair<node_key, actor_key>> monitors;
-    /// Report the actor's end.
-    std::vector<std::pair<holder, actor_key>> downs;
+    /// Report the actor's end to the peer.
+    std::vector<std::pair<node_key, actor_key>> downs;
     /// End the proxy, or stop keeping the local actor.
     std::vector<actor_key> forgotten;
     /// Send these behind all else, and call `on_confirmed` with the answers.
@@ -121,7 +113,7 @@ public:
   std::optional<route_cost> on_sent(const node_key& peer, const actor_key& actor,
                                     std::uint64_t serial);
   /// False: there is no way. REQUIRES: a local actor exists.
-  [[nodiscard]] bool on_monitor(const holder& asker, const actor_key& actor);
+  [[nodiscard]] bool on_monitor(const node_key& peer, const actor_key& actor);
   void on_release(const node_key& peer, const actor_key& actor, std::uint64_t serial);
   [[nodiscard]] bool is_held(const actor_key& actor) const;
   /// No actor of this node has the proxy any more. REQUIRES: not `is_held`.
@@ -147,18 +139,13 @@ private:
     std::uint64_t serial = 0;
   };
 
-  struct hold {
-    std::uint64_t serial = 0;
-    /// An earlier release hears of an end only if it has asked, because it may have another way.
-    bool is_monitoring = false;
-  };
-
   struct route {
     /// It never grows, and each way has offered less. So ways and references form no ring.
     route_cost cost;
     /// The first one is used. A local actor has none.
     std::vector<accepted_offer> ways;
-    std::map<holder, hold> holders;
+    /// For each peer that holds the actor, the serial of the last offer to it, or 0.
+    std::map<node_key, std::uint64_t> holders;
     /// These peers held the actor when their wire ended.
     std::vector<node_key> lost_holders;
 

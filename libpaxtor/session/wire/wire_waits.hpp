@@ -3,7 +3,6 @@
 /// \file
 /// The answers that a new wire, and a node that leaves, wait for.
 
-#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <utility>
@@ -15,14 +14,9 @@ namespace paxtor::session {
 /// The barriers of a new wire, one through each former relay. Its frames wait while one is open.
 class wire_barriers {
 public:
-  /// REQUIRES: `serial` is not 0, and no other barrier of this node has had it.
-  void on_sent(const node_key& relay, std::uint64_t serial) {
-    open_.emplace(relay, serial);
-    ++sent_;
-  }
+  /// REQUIRES: no other barrier of this node has had `serial`.
+  void on_sent(const node_key& relay, std::uint64_t serial) { open_.emplace(relay, serial); }
 
-  /// 0: release 0.6.0 does not say which barrier has arrived. It may be that of a lost relay, so
-  /// only the last such answer proves anything.
   void on_arrived(std::uint64_t serial);
 
   /// The relay has lost its way to the wire's peer, and perhaps the barrier.
@@ -32,8 +26,6 @@ public:
 
 private:
   std::map<node_key, std::uint64_t> open_;
-  std::size_t sent_ = 0;
-  std::size_t unnamed_answers_ = 0;
 };
 
 /// The probes behind the last messages of a node that leaves.
