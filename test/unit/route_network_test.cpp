@@ -156,12 +156,10 @@ private:
   void carry_out(number node) {
     const auto output = tables_[node].take_output();
     for (const auto& claim : output.monitors)
-      post(node, 0, [this, node, claim] {
-        CHECK(tables_[0].on_monitor({{node}, {node}}, claim.second));
-      });
+      post(node, 0, [this, node, claim] { CHECK(tables_[0].on_monitor({node}, claim.second)); });
     for (const auto& down : output.downs)
-      post(node, down.first.peer[0],
-           [this, node, down] { tables_[down.first.peer[0]].on_down({node}, down.second, true); });
+      post(node, down.first[0],
+           [this, node, down] { tables_[down.first[0]].on_down({node}, down.second, true); });
     for (const auto& probe : output.probes)
       post(node, probe.first[0], [this, node, probe] {
         post(probe.first[0], node,

@@ -69,22 +69,20 @@ TEST_CASE_FIXTURE(two_peers, "routes: a direct wire replaces a relay, and outliv
   CHECK(routes.take_output().forgotten.empty());
 }
 
-TEST_CASE_FIXTURE(two_peers, "routes: an earlier release hears of an end only if it has asked") {
+TEST_CASE_FIXTURE(two_peers, "routes: each holder hears of an end once, and the way is no holder") {
   routes.on_offer(first, {remote, by_relay, 1});
-  routes.on_sent(second, remote, 0);
-  CHECK(routes.on_monitor({second, node_key{9}}, remote));
-  CHECK_FALSE(routes.on_monitor({first, first}, remote));
+  routes.on_sent(second, remote, 1);
+  CHECK(routes.on_monitor(second, remote));
+  CHECK_FALSE(routes.on_monitor(first, remote));
   routes.on_down(first, remote, false);
-  const auto downs = routes.take_output().downs;
-  REQUIRE(downs.size() == 1);
-  CHECK(downs[0].first.observer == node_key{9});
+  CHECK(routes.take_output().downs == std::vector{std::pair{second, remote}});
 }
 
-TEST_CASE_FIXTURE(two_peers, "routes: a new copy of a handle keeps an earlier release's monitor") {
-  REQUIRE(routes.on_monitor({first, first}, local));
-  routes.on_sent(first, local, 0);
-  routes.on_down(here, local, false);
-  CHECK(routes.take_output().downs.size() == 1);
+TEST_CASE_FIXTURE(two_peers, "R19: a claim keeps the serial of the last offer") {
+  routes.on_sent(first, local, 2);
+  REQUIRE(routes.on_monitor(first, local));
+  routes.on_release(first, local, 1);
+  CHECK(routes.is_held(local));
 }
 
 TEST_CASE_FIXTURE(two_peers, "routes: a way of unknown length is offered on as unknown") {
@@ -129,8 +127,8 @@ TEST_CASE_FIXTURE(two_peers, "R19: a release that crosses a new copy of the hand
   CHECK(routes.empty());
 }
 
-TEST_CASE_FIXTURE(two_peers, "R19: a peer that is gone frees what the nodes behind it have held") {
-  REQUIRE(routes.on_monitor({first, node_key{9}}, local));
+TEST_CASE_FIXTURE(two_peers, "R19: a peer that is gone frees what it has claimed") {
+  REQUIRE(routes.on_monitor(first, local));
   routes.on_link_down(first);
   CHECK(routes.is_held(local));
   CHECK(routes.on_peer_gone(first) == std::vector{local.id});
@@ -210,21 +208,19 @@ TEST_CASE("wires: a spared wire needs a new link and a sign of life within the p
 }
 
 TEST_CASE("wires: a barrier counts once if it arrives and its relay fails") {
-  for (const bool is_named : {true, false}) {
-    wire_barriers barriers;
-    barriers.on_sent(first, 5);
-    barriers.on_sent(second, 6);
-    barriers.on_arrived(4); // Of an earlier wire.
-    barriers.on_relay_lost(first);
-    barriers.on_arrived(is_named ? 5 : 0);
-    barriers.on_relay_lost(first);
-    CHECK(barriers.hold_frames());
-    auto failing = barriers;
-    failing.on_relay_lost(second);
-    CHECK_FALSE(failing.hold_frames());
-    barriers.on_arrived(is_named ? 6 : 0);
-    CHECK_FALSE(barriers.hold_frames());
-  }
+  wire_barriers barriers;
+  barriers.on_sent(first, 5);
+  barriers.on_sent(second, 6);
+  barriers.on_arrived(4); // Of an earlier wire.
+  barriers.on_relay_lost(first);
+  barriers.on_arrived(5);
+  barriers.on_relay_lost(first);
+  CHECK(barriers.hold_frames());
+  auto failing = barriers;
+  failing.on_relay_lost(second);
+  CHECK_FALSE(failing.hold_frames());
+  barriers.on_arrived(6);
+  CHECK_FALSE(barriers.hold_frames());
 }
 
 TEST_CASE("wires: a node that leaves needs the answer to its last probe on each wire") {

@@ -200,7 +200,7 @@ private:
   void stop_keeping(const session::actor_key& actor);
   void on_down(const caf::down_msg& down);
   void carry_out(const caf::error& reason);
-  void send_down(const session::route_table::holder& holder, const session::actor_key& actor,
+  void send_down(const session::node_key& peer, const session::actor_key& actor,
                  const caf::error& reason);
   [[nodiscard]] byte_buffer notice_bytes(const session::node_key& goal, const route_notice& notice);
   void send_notice(peer_wire* wire, const session::node_key& goal, const route_notice& notice);

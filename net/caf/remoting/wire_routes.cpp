@@ -263,7 +263,7 @@ void wire_broker::deliver_unverified(bool is_lent,
 // -- monitors -------------------------------------------------------------------------------------
 
 void wire_broker::on_monitor(const frame_ends& ends, caf::actor_id id) {
-  const session::route_table::holder asker{route_key(ends.hop), route_key(ends.origin)};
+  const auto asker = route_key(ends.hop);
   const actor_key key{route_key(ends.goal), id};
   // The asker is no way to the actor.
   const auto actor = learn_handle(node_key{}, ends.goal, id);
@@ -303,18 +303,17 @@ void wire_broker::on_remote_down(const frame_ends& ends, caf::actor_id id,
   carry_out(reason);
 }
 
-void wire_broker::send_down(const session::route_table::holder& holder, const actor_key& actor,
+void wire_broker::send_down(const node_key& peer, const actor_key& actor,
                             const caf::error& reason) {
   if (actor.id == caf::invalid_actor_id)
     return;
   const auto bytes_with = [&](const caf::error& sent) {
-    return bytes_of(caf_node(actor.node), caf_node(holder.observer), sent);
+    return bytes_of(caf_node(actor.node), caf_node(peer), sent);
   };
   auto payload = bytes_with(writable(reason));
   if (payload.empty())
     payload = bytes_with(caf::exit_reason::unknown);
-  send_frame(wire_to(holder.peer), {frame_kind::down_message, 0, 0, 0, actor.id, 0},
-             text_view(payload));
+  send_frame(wire_to(peer), {frame_kind::down_message, 0, 0, 0, actor.id, 0}, text_view(payload));
 }
 
 void wire_broker::carry_out(const caf::error& reason) {
@@ -324,8 +323,8 @@ void wire_broker::carry_out(const caf::error& reason) {
   for (const auto& [peer, actor] : output.monitors)
     send_frame(wire_to(peer), {frame_kind::monitor_message, 0, 0, 0, 0, actor.id},
                text_view(bytes_of(this_node(), caf_node(actor.node))));
-  for (const auto& [holder, actor] : output.downs)
-    send_down(holder, actor, reason);
+  for (const auto& [peer, actor] : output.downs)
+    send_down(peer, actor, reason);
   for (const auto& actor : output.forgotten) {
     note_progress();
     stop_keeping(actor);
