@@ -53,7 +53,7 @@ namespace paxtor {
 /// An error of your own, for a handler to return. Programs test its `code`, such as "seat_taken":
 /// with `app_code_of`, or in the answer to a JSON call. For `code_of` it is errc::none. A code has
 /// 1 to 64 letters, digits, '_' and '-'. Any other gives an errc::invalid that says so. A handler
-/// of a transactional type may also throw it, which undoes its changes.
+/// of a durable type may also throw it, which undoes its changes, unless `transactional` is off.
 [[nodiscard]] caf::error make_app_error(std::string code, std::string text = {});
 
 /// The code that `make_app_error` has got. Empty for any other error.

@@ -25,7 +25,7 @@ caf::behavior archive(paxtor::durable<scan>* self) {
 int main(int argc, char** argv) {
   caf::actor_system_config config;
   paxtor::load(config, {.listen = "127.0.0.1:0"});
-  paxtor::add_durable_type(config, "archive", archive, {.transactional = true});
+  paxtor::add_durable_type(config, "archive", archive);
   caf::actor_system system{config};
   caf::error error;
   if (const auto cluster = paxtor::join(system, config)) {
