@@ -2,7 +2,7 @@
 cmake_minimum_required(VERSION 3.25)
 project(paxtor_examples LANGUAGES CXX)
 if(PROJECT_IS_TOP_LEVEL)
-  find_package(paxtor 0.9 REQUIRED)
+  find_package(paxtor 0.10 REQUIRED)
 endif()
 
 function(paxtor_example name)
