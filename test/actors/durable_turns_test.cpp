@@ -1,4 +1,4 @@
-// One contract for the handlers of a transactional type, whichever way they are called (C16).
+// One contract for the handlers of a durable type, whichever way they are called (C16).
 
 #include <atomic>
 #include <cstdint>
@@ -437,7 +437,7 @@ TEST_CASE_FIXTURE(diaries, "turns: a value that need not be saved may have any s
   await_text("a", "70000 bytes ");
 }
 
-TEST_CASE("turns: the marks of two errors are those that 0.3.0 compares") {
+TEST_CASE("turns: the marks of two errors are the sentences that other nodes compare") {
   using paxtor::net::error_mark;
   const auto no_room = paxtor::make_error(
     errc::overloaded, "the singleton has no room for another idempotency key: try again later, "

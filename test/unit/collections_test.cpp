@@ -32,7 +32,7 @@ std::string row_name(std::uint64_t number, const char* map = "m") {
 }
 
 struct rows_world : cluster_world {
-  rows_world() : cluster_world(0, false, 2) {
+  rows_world() : cluster_world(0, false, registry::newest_level) {
     // C19 has its own tests.
     settings.messages.tidies_after_ms = 0;
     add_host("new", {"job", registry::schema_tag("job", 1), registry::extended_cells_tag});

@@ -1,5 +1,5 @@
-// The trace of a durable message or a job: it is saved and sent beside the body, and hosts of 0.8.0
-// must keep reading both.
+// The trace of a durable message or a job: it is saved and sent beside the body. The rows that
+// 0.8.0 has saved have none.
 
 #include <cstdint>
 #include <optional>
@@ -22,7 +22,7 @@ namespace {
 
 constexpr const char* traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
 
-/// The next three have the fields of release 0.8.0.
+/// It has the fields of release 0.8.0.
 struct old_outgoing_message {
   std::string receiver = "b";
   blob spec{"spec"};
@@ -46,32 +46,9 @@ struct old_outgoing_message {
   }
 };
 
-struct old_delivered_message {
-  std::string id;
-  blob body;
-  answer_use answer = answer_use::unknown;
-  bool withdrawn = false;
-
-  void fields(auto& archive) {
-    archive(id, body, unless_default{answer}, unless_default{withdrawn});
-  }
-};
-
-struct old_delivery {
-  index as_of;
-  std::vector<old_delivered_message> messages{};
-  std::vector<std::string> answered{};
-  std::uint64_t challenge = 0;
-  bool can_wait = false;
-  std::string sender{};
-
-  void fields(auto& archive) {
-    archive(as_of, messages, answered, challenge, unless_default{can_wait}, unless_default{sender});
-  }
-};
-
 template <class Reader>
-Reader read_as(const std::string& bytes, Reader into = {}) {
+Reader read_as(const std::string& bytes) {
+  Reader into;
   REQUIRE(paxtor::decode(bytes, into));
   return into;
 }
@@ -84,7 +61,7 @@ void queue_with_trace(turn_world& world, const blob& spec, const std::string& tr
 
 } // namespace
 
-TEST_CASE("traces: a saved message has the bytes of 0.8.0, and that release skips its trace") {
+TEST_CASE("traces: a message that 0.8.0 has saved is read, and can take a trace") {
   old_outgoing_message old;
   SUBCASE("without optional fields") {}
   SUBCASE("with a deadline") {
@@ -101,24 +78,13 @@ TEST_CASE("traces: a saved message has the bytes of 0.8.0, and that release skip
   message.trace = traceparent;
   const std::string bytes{content_of_message(message).view()};
   CHECK(read_as<outgoing_message>(bytes).trace == traceparent);
-  CHECK(paxtor::encode(read_as(bytes, old_outgoing_message{"", {}, {}, "", "", 0, ""}))
-        == old_bytes);
 }
 
-TEST_CASE("traces: a delivery has the bytes of 0.8.0, and that release skips its traces") {
-  const auto old_bytes = paxtor::encode(old_delivery{
-    .as_of = index{3},
-    .messages = {{"first", blob{"body"}}, {"second", blob{}, answer_use::wanted, true}},
-    .answered = {"earlier"},
-    .sender = "a"});
-  auto sent = read_as<delivery>(old_bytes);
-  CHECK(paxtor::encode(sent) == old_bytes);
-
-  for (auto& message : sent.messages)
-    message.trace = traceparent;
-  const auto bytes = paxtor::encode(sent);
-  CHECK(read_as<delivery>(bytes).messages.at(1).trace == traceparent);
-  CHECK(paxtor::encode(read_as<old_delivery>(bytes)) == old_bytes);
+TEST_CASE("traces: a delivery carries the trace of each message") {
+  const delivery sent{index{3}, {{"first", blob{"body"}}, {"second", {}, {}, true, traceparent}}};
+  const auto arrived = read_as<delivery>(paxtor::encode(sent));
+  CHECK(arrived.messages.at(0).trace.empty());
+  CHECK(arrived.messages.at(1).trace == traceparent);
 }
 
 TEST_CASE_FIXTURE(turn_world, "traces: each try of a message has its trace, also after a restart") {

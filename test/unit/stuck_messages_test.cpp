@@ -333,7 +333,6 @@ TEST_CASE_FIXTURE(pair_world, "C15: a delivery without messages does not meet a 
   a.save();
   auto sent = a.next_try();
   REQUIRE(b.receive(sent).challenge != 0);
-  // Hosts of 0.4.0 tell no sender, so theirs is the same with and without messages.
   std::get<outbox::message_try>(sent.what).content.messages.clear();
   (void)b.receive(sent);
   CHECK(b.turns->is_busy());
