@@ -75,8 +75,6 @@ struct job_ended {
 /// An operator's program -> instance: (message_order_atom, a session::message_order from
 /// `encode_order`). The reply is (message_order_atom, a std::uint64_t that counts the messages).
 using message_order_atom = detail::atom<"pxMsgOrder">;
-/// Agent -> host: (level_atom, the cluster's feature level).
-using level_atom = detail::atom<"pxLevel">;
 /// Host -> an instance that its wake time has started, ahead of the first caller's messages.
 using has_caller_atom = detail::atom<"pxCaller">;
 /// Host -> an instance whose handles are closed for a hand-over (C21).

@@ -26,8 +26,6 @@ namespace paxtor::session {
 class erasure {
 public:
   struct limits {
-    /// The cluster's feature level.
-    std::uint64_t level = 0;
     /// From then on it waits no more for the end of the instance, and for nothing at all.
     time_point instance_until;
     time_point until;
