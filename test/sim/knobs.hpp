@@ -115,7 +115,7 @@ struct knobs {
   /// How long a node with a few unanswered commands holds back further ones. 0: never.
   duration gather_for{};
   /// V3: the stores begin with a log of about so many slots, at this feature level: see
-  /// write_old_log. 0 slots: they begin empty. They do not count in runs that join.
+  /// write_old_log. 0 slots: they begin empty.
   unsigned old_slots = 0;
   unsigned old_level = 0;
 

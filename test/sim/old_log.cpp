@@ -161,9 +161,26 @@ paxos::write_snapshot old_snapshot(const std::vector<paxos::batch>& slots, slot 
   return {upto, log.last(), voters, log.state().image()};
 }
 
+/// Runs that join have no stores at first.
+void form_old_stores(sim_context& all, const process_list& processes, generator random) {
+  paxos::write_formation formation{random.make_id<cluster_id>(), {}, true};
+  for (process_number i = 0; i < all.how.voters; ++i) {
+    processes[i]->give_store(random.make_id<voter_id>());
+    formation.voters.members.push_back({processes[i]->store_id(), node_name(i), address_of(i)});
+  }
+  for (process_number i = 0; i < all.how.voters; ++i) {
+    processes[i]->had_stored({{}, {formation}});
+    // The first releases have noted no level.
+    if (random.chance(70))
+      processes[i]->remember_leases({session::logged_ms(all.how.ttl), all.how.old_level});
+  }
+}
+
 } // namespace
 
 void write_old_log(sim_context& all, const process_list& processes, generator random) {
+  if (all.how.joins)
+    form_old_stores(all, processes, random.fork());
   const auto voters = all.how.voters;
   const auto leader = random.below(voters);
   const ballot epoch{1, processes[leader]->store_id()};
@@ -174,7 +191,7 @@ void write_old_log(sim_context& all, const process_list& processes, generator ra
   // The leader has all slots. A majority lacks the last one at most, so that one may be undecided.
   std::vector<std::uint64_t> lengths;
   for (std::size_t i = 0; i < voters; ++i) {
-    const auto missing = random.below(i < all.voters.majority() ? 2 : slots.size());
+    const auto missing = random.below(i < cluster.founders.majority() ? 2 : slots.size());
     lengths.push_back(slots.size() - (i == 0 ? 0 : missing));
     paxos::write accepted{{}, {paxos::write_promise{epoch}}};
     for (std::uint64_t at = 0; at < lengths.back(); ++at)
@@ -187,7 +204,7 @@ void write_old_log(sim_context& all, const process_list& processes, generator ra
     const slot upto{random.between(1, std::min(lengths[i], cluster.agreement.chosen_upto().value))};
     const paxos::write_truncate cut{slot{random.between(1, upto.value)}};
     processes[(leader + i) % voters]->had_stored(
-      {{}, {old_snapshot(slots, upto, all.voters), cut}});
+      {{}, {old_snapshot(slots, upto, cluster.founders), cut}});
   }
 
   // What the old cluster has decided, it has answered.

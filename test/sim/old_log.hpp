@@ -10,7 +10,7 @@ namespace paxtor::sim {
 /// leaves them that was stopped for an upgrade. It has open and expired sessions, bounded and
 /// strict locks with waiters, entries and singletons. Some voters lack its end, and some have a
 /// snapshot. The checkers judge it like any other log. Its nodes become earlier lives of the
-/// processes. REQUIRES: the run starts formed, and no process has started.
+/// processes. REQUIRES: no process has started.
 void write_old_log(sim_context& all, const process_list& processes, generator random);
 
 } // namespace paxtor::sim

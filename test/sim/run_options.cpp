@@ -54,14 +54,21 @@ std::string knobs_of(const run_options& options, knobs& out) {
   out.balance = options.seed > 1'000'000 && options.seed % 31 < 4;
   for (const auto& [name, value] : options.differs.set)
     out.balance = name == "balance" ? value == "1" : out.balance;
+  bool may_join_with_old_log = options.seed > 1000;
+  for (const auto& [name, value] : options.differs.set)
+    may_join_with_old_log = may_join_with_old_log || name == "old_slots";
   for (const auto& [name, value] : options.differs.set)
     if (!out.set(name, value))
       return "no knob takes " + name + "=" + value + "; a trace begins with all of them";
   // The founder must stay a voter, or the older cluster would not call it.
   if (out.joins && out.grows)
     out.change_every = {};
-  if (out.joins)
+  // Only a cluster that has kept its stores and its list of voters joins with an old log.
+  if (out.joins && (out.grows || !out.durable || !may_join_with_old_log))
     out.old_slots = 0;
+  // The checkers cannot continue from the backup of an old log.
+  if (out.old_slots != 0)
+    out.restore_weight = 0;
   return out.problem();
 }
 

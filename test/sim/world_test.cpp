@@ -156,19 +156,17 @@ TEST_CASE("world: V3: the old log of each level is raised, and the cluster then 
   run_options options;
   options.steps = 4000;
   for (std::uint64_t level = 0; level < registry::oldest_served_level; ++level) {
-    options.differs.set = {{"joins", "0"},
-                           {"durable", "1"},
-                           {"lost_disk_weight", "0"},
-                           {"old_slots", "60"},
-                           {"old_level", std::to_string(level)}};
+    options.differs.set = {
+      {"grows", "0"}, {"durable", "1"}, {"old_slots", "60"}, {"old_level", std::to_string(level)}};
     stats all;
-    for (options.seed = 1; options.seed <= 5; ++options.seed) {
+    // Two of these seeds join.
+    for (options.seed = 1; options.seed <= 6; ++options.seed) {
       const auto result = run(options);
       INFO("level ", level, ": ", explain(result, "paxtor-sim"));
       CHECK(!result.found);
       add(all, result.counts);
     }
-    CHECK(all.old_logs == 5);
+    CHECK(all.old_logs == 6);
     CHECK(all.grants > 0);
   }
 }
