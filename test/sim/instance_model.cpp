@@ -241,7 +241,9 @@ void instance_model::on_turn_undone(session::turn_cause /*cause*/,
 }
 
 void instance_model::on_fatal_turn(session::turn_cause /*cause*/,
-                                   const session::turn_failure& /*failure*/) {
+                                   const session::turn_failure& /*failure*/,
+                                   const session::after_refusal& next) {
+  owner_.refusals_.remember(where_.key.second, next);
   wrong_if(turns_.instance().settings().transactional, turn_is_undone,
            "ends for a failed turn, although its type is transactional");
   must_end_ = {true, "an exception"};

@@ -110,7 +110,8 @@ private:
   void send_reply(session::reply_id reply) override;
   void send_save(registry::save command) override;
   void on_turn_undone(session::turn_cause cause, const session::turn_failure& failure) override;
-  void on_fatal_turn(session::turn_cause cause, const session::turn_failure& failure) override;
+  void on_fatal_turn(session::turn_cause cause, const session::turn_failure& failure,
+                     const session::after_refusal& next) override;
   void on_save_refused(errc code, const std::string& why,
                        const session::after_refusal& next) override;
 

@@ -35,8 +35,6 @@ session::join_setup setup_of(const sim_context& all, process& home, const model_
   setup.self.versions = session::own_versions();
   setup.self.ttl_us = static_cast<std::uint64_t>(home.leases().ttl.count());
   setup.self.newest_level = registry::newest_level;
-  // Without one, peers would take this node for release 0.1.0, and make up for its lost hellos.
-  setup.self.caf_version = 1706;
   setup.ping_every = ping_every;
   setup.dial_timeout = dial_timeout;
   session::voter_start start;
@@ -395,6 +393,11 @@ void join_side::carry_out(const session::join_effect& effect) {
                [this](const session::cluster_known& known) {
                  if (known.as_client)
                    home_.enter(known.cluster);
+               },
+               [this](const session::level_served& news) {
+                 note("hears that the cluster is at level " + std::to_string(news.level));
+                 home_.node().use(
+                   [&](session::agent& agent, time_point now) { agent.level_is(now, news.level); });
                },
                [this](const session::cluster_replaced& news) {
                  replaced_ = !news.why.empty();

@@ -65,9 +65,7 @@ void network::transmit_next(process_number from, process_number to) {
   narrow.busy = !narrow.queue.empty();
   if (!narrow.busy)
     return;
-  session::hello_frame peer;
-  peer.newest_level = registry::newest_level;
-  narrow.queue.pop(session::reads_pieces(peer), [&](const packet& frame, const auto& piece) {
+  narrow.queue.pop(true, [&](const packet& frame, const auto& piece) {
     const auto time = narrow.per_piece * static_cast<duration::rep>(piece.size)
                       / static_cast<duration::rep>(piece_bytes);
     events_.after(time, [this, from, to, whole = piece.is_last ? frame : nullptr] {

@@ -58,6 +58,9 @@ node_side::node_side(sim_context& all, process& home, generator random)
   if (all_.how.balance)
     for (const char* type : {calling_type, "t0"})
       setup.info.types.push_back(std::string{type}.append(registry::rebalance_tag_suffix));
+  // V3: a node that joins has the level from a voter's hello.
+  if (all_.how.joins)
+    setup.level = 0;
   capacity_ = setup.info.capacity;
   // Few at once, so that saves and loads wait for each other.
   setup.saves = {.bytes = 30'000, .requests = all_.how.reaped_at_once, .page_bytes = 3000};
