@@ -265,7 +265,7 @@ void wire_broker::deliver_unverified(bool is_lent,
 void wire_broker::on_monitor(const frame_ends& ends, caf::actor_id id) {
   const auto asker = route_key(ends.hop);
   const actor_key key{route_key(ends.goal), id};
-  // The asker is no way to the actor.
+  // By no peer: an actor of a third node counts only if its way is known.
   const auto actor = learn_handle(node_key{}, ends.goal, id);
   if (!actor || !routes_.on_monitor(asker, key))
     send_down(asker, key,
