@@ -18,7 +18,6 @@
 #include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/registry/commands.hpp"
-#include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/storage/sqlite_store.hpp"
 #include "net/guardian/orders.hpp"
 #include "net/links/hello.hpp"
@@ -166,8 +165,8 @@ caf::error check_founding(plan& out) {
                  + std::to_string(session::max_token_base));
   // Nobody can know a port that the system has yet to pick.
   const bool new_port = out.voters.front().address.port == 0 && out.listen && out.listen->port == 0;
-  out.leases.founding = {registry::newest_level, out.options.first_start || new_port,
-                         out.options.token_floor};
+  out.leases.founding = {.first_start = out.options.first_start || new_port,
+                         .token_floor = out.options.token_floor};
   return {};
 }
 

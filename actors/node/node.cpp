@@ -134,6 +134,11 @@ caf::expected<std::shared_ptr<node>> node::join(caf::actor_system& sys, const pl
     left -= std::exchange(next, std::chrono::minutes{1});
     result->log_.warn("still joining", {{"why", describe(why_not(timeout - left))}});
   }
+  // V3: the level can be raised only while every voter is up, so this one must not give up.
+  while (how == outcome::timed_out && what.keeps_log() && result->progress_->awaits_level()) {
+    result->log_.warn("still joining", {{"why", describe(why_not(timeout))}});
+    how = wait(std::chrono::minutes{1});
+  }
   // L5: the wait before founding does not count against the timeout.
   if (const auto extra = founding_wait(what);
       how == outcome::timed_out && result->progress_->about_to_found(voters, what.options.name))
