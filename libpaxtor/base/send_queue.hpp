@@ -1,16 +1,16 @@
 #pragma once
 
-#include <algorithm>
 #include <cstddef>
 #include <deque>
 #include <utility>
-
-#include "libpaxtor/base/canary.hpp"
 
 namespace paxtor {
 
 /// A longer frame travels in pieces of this size. With its head, a piece fits one TLS record.
 inline constexpr std::size_t piece_bytes = 16'000;
+
+/// The next piece of a frame of which `left` bytes have not been sent.
+[[nodiscard]] std::size_t size_of_piece(std::size_t left);
 
 /// F7: the frames that wait for one direction of a link. Urgent frames overtake the others, also
 /// between two pieces of a long one. Apart from that, all keep their order. Owned by a connection,
@@ -37,8 +37,7 @@ public:
     auto& lane = urgent_.empty() ? ordinary_ : urgent_;
     auto& next = lane.front();
     const auto left = next.size - next.sent;
-    const bool splits = may_split && urgent_.empty() && !canary("LONG_FRAMES_STAY_WHOLE");
-    const auto size = splits ? std::min(left, piece_bytes) : left;
+    const auto size = may_split && urgent_.empty() ? size_of_piece(left) : left;
     transmit(next.frame, piece{next.sent, size, size == left});
     next.sent += size;
     bytes_ -= size;

@@ -5,6 +5,7 @@
 #include <paxtor/error.hpp>
 
 #include "actors/common/join_progress.hpp"
+#include "libpaxtor/session/join/old_releases.hpp"
 
 namespace join_progress_test {
 
@@ -56,20 +57,16 @@ TEST_CASE("join progress: refused by as many as could help is another error") {
   CHECK(code_of(now.explain(abc, "n", std::chrono::milliseconds{1500})) == errc::timed_out);
 }
 
-TEST_CASE("join progress: a client gives up when most voters have another ttl, a voter waits") {
-  const std::string other_ttl = "node 'a' has a ttl of 3000 ms, this one ('n') of 1000 ms";
-  join_progress client;
-  client.require_ttl_of(abc);
-  client.no_link("a", other_ttl);
-  client.no_link("b", "cannot connect");
-  CHECK(client.wait({}) == join_progress::outcome::timed_out);
-  client.no_link("c", other_ttl);
-  CHECK(client.wait({}) == join_progress::outcome::refused);
-
-  join_progress voter;
-  CHECK(voter.no_link("b", other_ttl));
-  CHECK(voter.no_link("c", other_ttl));
-  CHECK(voter.wait({}) == join_progress::outcome::timed_out);
+TEST_CASE("join progress: an old feature level is told as the cause") {
+  join_progress now;
+  for (const auto& name : abc)
+    now.linked(name);
+  now.hindered("too few voters have the log");
+  CHECK_FALSE(now.awaits_level());
+  now.hindered(paxtor::session::describe_old_level(5));
+  CHECK(now.awaits_level());
+  CHECK(describe(now.explain(abc, "n", std::chrono::milliseconds{1500}))
+          .ends_with("run 'paxtor members raise-level' with the paxtor of 0.9.0"));
 }
 
 TEST_CASE("join progress: the voters are those of now, not those that were given") {

@@ -11,7 +11,6 @@ namespace net_hello_test {
 using namespace paxtor;
 using namespace paxtor::net;
 using session::hello_verdict;
-using session::is_ttl_refusal;
 
 namespace {
 
@@ -23,6 +22,7 @@ session::hello_frame node_a() {
   x.voter = voter_id{11};
   x.endpoint = "10.0.0.1:7000";
   x.ttl_us = 3'000'000;
+  x.newest_level = registry::newest_level;
   x.initial_voters = {"a", "b"};
   return x;
 }
@@ -93,7 +93,6 @@ TEST_CASE("hello: each refusal says what differs and what to do") {
     auto why = refusal(node_a(), b);
     CHECK(says(why, "1000 ms"));
     CHECK(says(why, "3000 ms"));
-    CHECK(is_ttl_refusal(why));
   }
   SUBCASE("another cluster id") {
     auto a = node_a();
@@ -179,7 +178,7 @@ TEST_CASE("certificates: voters whose revocation lists differ are named") {
   session::hello_frame client;
   a.revoked_count = b.revoked_count = 2;
   a.revoked_digest = client.revoked_digest = 7;
-  // Voter b is of a release that does not tell.
+  // Voter b tells no digest.
   CHECK(revocations_mismatch(client, {&a, &b}).empty());
   b.revoked_digest = 8;
   CHECK(says(revocations_mismatch(client, {&a, &b}), ": 2 on a; 2 on b)"));

@@ -171,9 +171,9 @@ TEST_CASE("links: refused on both sides with a line that says why") {
     other.node_name = "a";
     part = "two nodes are named 'a'";
   }
-  SUBCASE("ttl") {
-    other.ttl_us = 500'000;
-    part = "500 ms";
+  SUBCASE("release") {
+    other.newest_level = 5;
+    part = "runs a Paxtor older than 0.9.0";
   }
   linked_node b{other};
   // Each calls the other, judges it, and is judged: all that is one line on each side.

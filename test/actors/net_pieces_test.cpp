@@ -24,14 +24,14 @@ struct no_receiver : receiver {
 };
 
 /// Sends all frames before the other side reads any, and returns them as they arrive.
-std::vector<std::string> carry(const std::vector<std::string>& frames, bool in_pieces) {
+std::vector<std::string> carry(const std::vector<std::string>& frames) {
   std::array<int, 2> ends{};
   REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends.data()) == 0);
   const int buffer_bytes = 64 << 10;
   REQUIRE(::setsockopt(ends[0], SOL_SOCKET, SO_SNDBUF, &buffer_bytes, sizeof(buffer_bytes)) == 0);
   channel far_end{ends[1]};
   const auto link = std::make_shared<connection>(channel{ends[0]}, 0);
-  link->prioritize([](std::string_view frame) { return frame == "urgent"; }, in_pieces);
+  link->prioritize([](std::string_view frame) { return frame == "urgent"; });
   for (const auto& frame : frames)
     REQUIRE(link->send(mailbox::agent, frame));
   transport loop;
@@ -62,9 +62,7 @@ TEST_CASE("F7: an urgent frame overtakes on a connection, and the others keep th
   const std::string two_pieces(2 * paxtor::piece_bytes, 'x');
   using frames = std::vector<std::string>;
   const frames sent{large, "small", two_pieces, "urgent"};
-  CHECK((carry(sent, true) == frames{"urgent", large, "small", two_pieces}));
-  // To a node of 0.2.0.
-  CHECK((carry(sent, false) == frames{large, "urgent", "small", two_pieces}));
+  CHECK((carry(sent) == frames{"urgent", large, "small", two_pieces}));
 }
 
 TEST_CASE("pieces make no frame that is longer than the limit") {

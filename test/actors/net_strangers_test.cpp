@@ -81,7 +81,7 @@ TEST_CASE("strangers: a hello cannot speak for another node or voter") {
   }
   SUBCASE("its node id, and what is refused") {
     forged.node = node_id{2};
-    forged.ttl_us = 1;
+    forged.newest_level = 0;
   }
   SUBCASE("our own voter id") {
     forged.voter = voter_id{11};

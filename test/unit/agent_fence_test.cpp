@@ -104,10 +104,6 @@ TEST_CASE("F1: the requests of actors that are not stopped go over into the next
 
 TEST_CASE("R1: a command that an earlier session has sent may have happened") {
   cut_off_node node;
-  node.members[0].cut = false;
-  node.apply(registry::set_level{1, node.machine.epoch()});
-  REQUIRE(node.until([&] { return node.at(0).level() == 1; }));
-  node.members[0].cut = true;
   registry::save save;
   save.kind = state_kind::lock;
   save.key = key("strict");

@@ -25,7 +25,6 @@ session_id end_unheard(world& x) {
 TEST_CASE("R14: a node that leaves delays only the locks of the owners that it has to stop") {
   world w{1};
   w.join_all();
-  w.apply(registry::set_level{2, w.machine.epoch()});
   for (const std::uint64_t actor : {1U, 2U}) {
     registry::acquire command{{}, local_actor_id{actor}, {key(std::to_string(actor))}};
     command.delay_ms = 1000;
@@ -43,7 +42,6 @@ TEST_CASE("R14: a node that leaves delays only the locks of the owners that it h
 TEST_CASE("R14: an owner with a strict lock keeps its delays only if its node stops it") {
   world w{1};
   w.join_all();
-  w.apply(registry::set_level{2, w.machine.epoch()});
   const auto take = [&w](std::uint64_t actor, const std::string& name, registry::ownership kind) {
     registry::acquire command{{}, local_actor_id{actor}, {key(name)}};
     command.kind = kind;
@@ -80,7 +78,6 @@ TEST_CASE("R14: an owner with a strict lock keeps its delays only if its node st
 TEST_CASE("R14: a grant that its leaving node has not heard of starts no delay") {
   world w{2};
   w.join_all();
-  w.apply(registry::set_level{2, w.machine.epoch()});
   w.lock(1, 1, "k");
   w.settle();
   registry::acquire waiter{{}, local_actor_id{2}, {key("k")}};

@@ -425,7 +425,6 @@ TEST_CASE("a start that fails after the loss of its session lets the next sessio
 TEST_CASE("R18: questions and orders wait until the log knows of a start that the node has seen") {
   world x{1, {}, {"counter"}};
   x.join_all();
-  x.apply(registry::set_level{1, x.machine.epoch()});
   x.run(lease_options{}.ttl);
   auto& node = x.at(0);
   const auto name = key("apple");

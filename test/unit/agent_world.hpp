@@ -70,10 +70,13 @@ public:
   };
 
   explicit world_of(std::size_t count, lease_options leases = {},
-                    std::vector<std::string> types = {})
+                    std::vector<std::string> types = {},
+                    std::uint64_t level = registry::newest_level)
       : leases_(leases) {
     registry::outcome out;
     machine.begin_epoch(next(), by, out);
+    machine.apply(next(), registry::set_level{level, by, false, logged_ms(leases.ttl)}, out);
+    machine.begin_granting(next(), out);
     for (std::size_t i = 0; i < count; ++i)
       add("n" + std::to_string(i), types);
   }
@@ -222,8 +225,6 @@ public:
   bool leading = true;
   ballot by{1, voter_id{1}};
   duration latency{0};
-  /// False: it answers as a leader before 0.7.0.
-  bool leader_feeds_rows = true;
   /// Of one message of a sync.
   std::size_t sync_bytes = std::size_t{1} << 20;
   /// True for parts of syncs that are lost.
@@ -300,8 +301,6 @@ private:
   }
 
   void handle(std::size_t i, read& what) {
-    if (auto* feed = std::get_if<registry::query_changes>(&what.what); feed && !leader_feeds_rows)
-      feed->filter.key = R"("no such key")";
     reply(i, leader, read_answer{what.id, registry::encode(machine.ask(what.what))});
   }
 

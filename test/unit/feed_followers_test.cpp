@@ -8,11 +8,7 @@ namespace paxtor::session::agent_test::following {
 
 /// Node 0 follows, and node 1 saves.
 struct following_world : node_world {
-  explicit following_world(std::uint64_t level = registry::feed_level) : node_world(2) {
-    join_all();
-    apply(registry::set_level{level, machine.epoch()});
-    run(2s); // Their next renewals tell the nodes the level.
-  }
+  following_world() : node_world(2) { join_all(); }
 
   void save(const std::string& name) {
     registry::save command{{}, state_kind::singleton, key(name), {}, {}, true};
@@ -98,21 +94,6 @@ TEST_CASE("D9: a follower asks a new leader at once") {
   CHECK(w.changes_within(50ms) == 1);
 }
 
-TEST_CASE("D10: a follower of rows skips no save if an older voter leads for an instant") {
-  following_world w;
-  w.request.filter.key = registry::all_rows_key;
-  REQUIRE(w.next_within(2s));
-  w.save("a");
-  w.leader_feeds_rows = false;
-  w.announce();
-  const auto empty = w.next_within(100ms);
-  w.leader_feeds_rows = true;
-  const auto news = empty ? w.next_within(2s) : w.page_within(2s);
-  REQUIRE((news && news->page));
-  CHECK(registry::unwrap_rows(*news->page).value().rows.size() == 1);
-  CHECK((empty && empty->page && !registry::unwrap_rows(*empty->page)));
-}
-
 TEST_CASE("D9: a follower that is behind gets its pages without a pause, and none unasked") {
   following_world w;
   w.request.page_bytes = 1;
@@ -170,11 +151,9 @@ TEST_CASE("D9: after an error, a follower hears at once that it is current again
   CHECK(w.changes_within(2s) == 0);
 }
 
-TEST_CASE("D9: a follower is refused below feature level 3, and one that stops leaves nothing") {
-  following_world w{2};
-  const auto refusal = w.next_within(5s).value_or(followed{});
-  CHECK(refusal.code == errc::invalid);
-  CHECK(refusal.detail.find("level 3") != std::string::npos);
+TEST_CASE("D9: a follower that stops leaves nothing") {
+  following_world w;
+  REQUIRE(w.next_within(5s));
   w.leading = false;
   CHECK_FALSE(w.next_within(1500ms));
   w.members[0].core.followers().stop(w.now, 7);

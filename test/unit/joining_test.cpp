@@ -12,6 +12,7 @@
 #include <doctest/doctest.h>
 
 #include "libpaxtor/session/join/joining.hpp"
+#include "libpaxtor/session/join/old_releases.hpp"
 #include "test/unit/hello_help.hpp"
 
 namespace joining_test {
@@ -52,6 +53,7 @@ join_setup setup_of(const std::string& list, std::optional<voter_start> voter) {
   setup.self.cluster_name = "shop";
   setup.self.node = node_id{1};
   setup.self.node_name = "a";
+  setup.self.newest_level = registry::newest_level;
   for (const char name : list) {
     setup.self.listed.members.push_back(member_of({}, name));
     if (name != 'a')
@@ -92,6 +94,8 @@ public:
     join_.step(now_, {hello.node_name, hello.voter, paxos::cluster_of(voters), voters, true});
     follow();
   }
+
+  [[nodiscard]] const std::string& obstacle() const { return join_.obstacle(); }
 
   void applies_level(std::uint64_t level) {
     join_.step(level_applied{level});
@@ -247,26 +251,54 @@ TEST_CASE("joining: a restarted voter votes when the others remember this openin
   }
 }
 
-TEST_CASE("joining: a restarted voter links anew with a voter of 0.1.0 that does not confirm") {
+TEST_CASE("V3: a peer older than 0.9.0 is refused, and both sides hear what to do") {
   driven_node node{"abc", used_store()};
-  auto hello = remembering('b', {1, 11});
-  bool relinks = false;
-  SUBCASE("which has lost its hello") {
-    relinks = true;
+  auto hello = hello_from(older, 'b', "abc");
+  for (const std::uint64_t level : {0U, 5U}) {
+    hello.newest_level = level;
+    const auto ruling = node.greeted_by(hello);
+    CHECK(ruling.verdict == hello_verdict::refuse);
+    CHECK(ruling.refusal.is_logged);
+    CHECK(ruling.refusal.why == describe_old_release("'b' at b:4800", "'a' (this node)"));
+    CHECK(std::get<refuse_frame>(ruling.refusal.reply.value_or(refuse_frame{})).why
+          == "node 'b' (this node) runs a Paxtor older than 0.9.0, and 'a' at a:4800 works only "
+             "with 0.9.0 or later: upgrade all nodes to 0.9.0 first, one by one, or stop all old "
+             "nodes and start the new release on the same data directories");
   }
-  SUBCASE("but not with a later release") {
-    hello.caf_version = 1706;
-  }
-  SUBCASE("nor with one that has confirmed") {
-    (void)node.greeted_by(hello);
-    hello = remembering('b', {2, 12});
-  }
-  (void)node.greeted_by(hello);
-  for (int report = 1; report < admission::relink_after_reports; ++report)
-    node.wait(admission::report_every);
-  CHECK_FALSE(node.effect<refuse_link>());
-  node.wait(admission::report_every);
-  CHECK((node.effect<refuse_link>().value_or(refuse_link{}).node == hello.node) == relinks);
+  hello.newest_level = 6;
+  CHECK(node.greeted_by(hello).verdict == hello_verdict::link);
+}
+
+TEST_CASE("V3: a client node waits until a voter of its cluster tells level 6, and says so") {
+  driven_node node{"b"};
+  auto stranger = hello_from(cluster_id{8}, 'x', "x");
+  stranger.level = 6;
+  (void)node.greeted_by(stranger);
+  auto voter = hello_from(older, 'b', "b");
+  voter.level = 5;
+  (void)node.greeted_by(voter);
+  CHECK_FALSE(node.effect<level_served>());
+  CHECK(node.obstacle() == describe_old_level(5));
+  voter.level = 6;
+  (void)node.greeted_by(voter);
+  CHECK(node.effect<level_served>());
+  CHECK(node.obstacle().empty());
+}
+
+TEST_CASE("V3: a voter blames an old level only when a majority is linked") {
+  auto store = used_store();
+  store.leases.level = 5;
+  driven_node node{"abc", store};
+  CHECK(node.obstacle().empty());
+  (void)node.greeted_by(remembering('b', {2, 12}));
+  CHECK(tells_of_old_level(node.obstacle()));
+  CHECK_FALSE(node.effect<level_served>());
+  node.applies_level(6);
+  CHECK(node.effect<level_served>());
+  CHECK(node.obstacle().empty());
+
+  store.leases.level = 6;
+  CHECK(driven_node{"abc", store}.effect<level_served>());
 }
 
 TEST_CASE("L5: of two crossed calls both nodes keep that of the smaller id") {

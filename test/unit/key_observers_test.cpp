@@ -6,9 +6,8 @@ namespace paxtor::session::agent_test::observing {
 
 /// Node 0 observes the key "k", and node 1 locks it.
 struct observing_world : node_world {
-  explicit observing_world(std::uint64_t level = 2) : node_world(2) {
+  observing_world() : node_world(2) {
     join_all();
-    apply(registry::set_level{level, machine.epoch()});
     first = next_within(1s).value();
   }
 
@@ -106,13 +105,6 @@ TEST_CASE("R13: an observer of a busy key reads it less often if it has many hol
     });
     CHECK(reads == (holders == 1 ? 100 : 10));
   }
-}
-
-TEST_CASE("R13: below level 2 a report says so, and reports begin when the level is raised") {
-  observing_world w{1};
-  CHECK(w.first.problem.find("raise-level") != std::string::npos);
-  w.apply(registry::set_level{2, w.machine.epoch()});
-  CHECK(w.next_within(2s).value().current);
 }
 
 } // namespace paxtor::session::agent_test::observing

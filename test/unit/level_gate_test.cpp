@@ -15,9 +15,10 @@ registry::singleton_spec spec_of_level(std::uint64_t level) {
   return spec;
 }
 
-/// One node that hosts the type "counter", in a cluster at level 0.
+/// One node that hosts the type "counter", in a cluster at level 0. No command needs more than
+/// the oldest served level yet, so levels 0 and 1 stand for that and the next one.
 struct gate_world : world {
-  gate_world() : world(1, {}, {"counter"}) {}
+  gate_world() : world(1, {}, {"counter"}, 0) {}
 
   request_id resolve(std::uint64_t level, const std::string& name = "apple") {
     return at(0).resolve(now, key(name), spec_of_level(level));
@@ -161,9 +162,15 @@ TEST_CASE("V1: a leader proposes no command above the level, and tells the level
   }
 }
 
-TEST_CASE("V1: at level 0 an answer to a renewal has the bytes of Paxtor 0.1.0") {
-  CHECK(encode(renewed{session_id{1}, 2, {3, voter_id{4}}}) == "\x93\x01\x02\x92\x03\x04");
-  CHECK(encode(renewed{session_id{1}, 2, {3, voter_id{4}}, 1}) == "\x94\x01\x02\x92\x03\x04\x01");
+TEST_CASE("V3: an agent asks for no session until its cluster has reached level 6") {
+  world cluster{1};
+  cluster.at(0).level_is(cluster.now, 0);
+  cluster.run(5s);
+  cluster.at(0).level_is(cluster.now, registry::oldest_served_level - 1);
+  cluster.run(5s);
+  CHECK(cluster.members[0].sent.empty());
+  cluster.at(0).level_is(cluster.now, registry::oldest_served_level);
+  CHECK(cluster.until([&] { return cluster.at(0).valid(cluster.now); }, 500ms));
 }
 
 } // namespace paxtor::session::agent_test::level_gate_test

@@ -1,8 +1,9 @@
-// The feature level (V1), and what a new cluster does before its first grant (B1, B2).
+// The feature level (V1, V3), and what a new cluster does before its first grant (B1, B2).
 
-#include "libpaxtor/registry/image.hpp"
+#include "libpaxtor/session/join/old_releases.hpp"
 #include "libpaxtor/session/voter/founding.hpp"
 #include "libpaxtor/session/voter/new_cluster.hpp"
+#include "test/unit/lessor_fixture.hpp"
 #include "test/unit/membership_world.hpp"
 #include "test/unit/registry_fixture.hpp"
 
@@ -15,8 +16,7 @@ using registry::cluster_phase;
 constexpr voter_id a{1};
 constexpr voter_id b{2};
 constexpr voter_id c{3};
-constexpr founding_options old_build{};
-constexpr founding_options new_build{.level = registry::newest_level};
+constexpr auto served = registry::oldest_served_level;
 constexpr std::uint64_t noon_ms = 1'800'000'000'000;
 constexpr ballot first_epoch{1, a};
 
@@ -29,28 +29,50 @@ registry::standing standing_of(membership_world& cluster) {
   return cluster.at(cluster.leader().value_or(a)).machine().standing();
 }
 
-void restart(membership_world& cluster, voter_id id, founding_options build) {
-  cluster.kill(id);
-  cluster.builds[id] = build;
-  cluster.start(id, std::string(1, static_cast<char>('a' + id.value - 1)));
-  cluster.run(2s);
-}
-
-/// Makes `leader` lead, by restarting whoever else does.
-void let_lead(membership_world& cluster, voter_id leader) {
-  for (int tries = 0; tries < 50 && cluster.leader() != leader; ++tries) {
-    const auto other = cluster.leader().value_or(leader);
-    restart(cluster, other, cluster.builds[other]);
+/// The part of voter a that knows the others' levels. The cluster's voters are a, b and c.
+struct levels_of_voters {
+  levels_of_voters(std::uint64_t own_level, voter_id leader) : rule(a, timing_for(3s), own_level) {
+    rule.leadership_changed(now, {leader == a, {1, leader}, leader});
+    rule.voters_are({}, {{{a, "a"}, {b, "b"}, {c, "c"}}});
+    rule.progress(slot{9}, slot{9}, true);
+    rule.level_is(served, true);
   }
-  REQUIRE(cluster.leader() == leader);
-}
+
+  void hear(voter_id id, std::uint64_t level) {
+    rule.step(now, voter_report{id, membership_world::name_of(id), membership_world::address(id),
+                                slot{9}, slot{9}, level});
+  }
+
+  voter_set ask(const change_voters& change) {
+    rule.step(now, node_id{500}, change);
+    out = rule.take_output();
+    registry::report report;
+    REQUIRE(registry::decode(std::get<read_answer>(out.send.at(0).what).what, report));
+    return std::get<voter_set>(report);
+  }
+
+  /// Whether it asks voter b to raise the level within that time.
+  bool asks_within(duration time) {
+    for (const auto end = now + time; now < end; now += 25ms) {
+      rule.tick(now);
+      for (const auto& sent : rule.take_output().reports)
+        if (const auto* change = std::get_if<change_voters>(&sent.what))
+          return sent.voter == b && change->kind == voter_change::raise_level;
+    }
+    return false;
+  }
+
+  time_point now{1h};
+  membership rule;
+  membership_output out;
+};
 
 /// The entry that a leader proposes at `elapsed` after its start, as the index that it asks for.
 std::optional<std::uint64_t> base_at(duration elapsed, cluster_phase phase,
                                      founding_options options, std::uint64_t unix_ms = noon_ms) {
   founding rule{lease_options{.founding = options}, time_point{1h}};
-  rule.applied({1, phase, index{70}});
-  const auto entry = rule.next(time_point{1h} + elapsed, unix_ms, first_epoch, {1, {}});
+  rule.applied({served, phase, index{70}});
+  const auto entry = rule.next(time_point{1h} + elapsed, unix_ms, first_epoch);
   index base;
   if (!entry)
     return std::nullopt;
@@ -62,32 +84,24 @@ std::optional<std::uint64_t> base_at(duration elapsed, cluster_phase phase,
 } // namespace
 
 TEST_CASE("V1: the level is raised only when every voter applies it") {
-  membership_world cluster;
-  REQUIRE(cluster.commit());
-  restart(cluster, a, new_build);
-  restart(cluster, b, new_build);
-  let_lead(cluster, a);
-  const auto refused = cluster.change(raise());
+  levels_of_voters leader{served + 1, a};
+  leader.hear(b, served + 1);
+  CHECK(leader.ask(raise()).why.starts_with("no answer from c"));
+  leader.hear(c, served);
+  const auto refused = leader.ask(raise());
   CHECK(refused.state == change_state::refused);
   CHECK(refused.why.find("newer version of Paxtor on c:") != std::string::npos);
-  cluster.kill(c);
-  cluster.run(40s);
-  CHECK(cluster.change(raise()).why.find("no answer from c") != std::string::npos);
-  CHECK(standing_of(cluster).level == 0);
-  CHECK(registry::version_of_image(cluster.at(a).machine().image().view()) == 8);
+  CHECK_FALSE(leader.out.level);
 
-  restart(cluster, c, new_build);
-  CHECK(cluster.change(raise()).state == change_state::done);
-  CHECK(standing_of(cluster).level == registry::newest_level);
-  CHECK(standing_of(cluster).ttls.shared_ms == 3000);
-  // An upgraded cluster neither pauses nor changes its tokens.
-  CHECK(standing_of(cluster).phase == cluster_phase::serving);
-  CHECK(standing_of(cluster).last.value < 1000);
-  CHECK(registry::version_of_image(cluster.at(a).machine().image().view()) == 14);
+  leader.hear(c, served + 1);
+  CHECK(leader.ask(raise()).state == change_state::waiting);
+  CHECK(leader.out.level == served + 1);
+  leader.rule.level_is(served + 1, true);
+  CHECK(leader.ask(raise()).state == change_state::done);
 }
 
 TEST_CASE("V1: the set_level of a deposed leader has no effect") {
-  registry::test::world world;
+  registry::test::world world{0};
   world.begin_epoch(1);
   world.begin_epoch(2);
   world.apply(registry::set_level{1, first_epoch});
@@ -98,25 +112,108 @@ TEST_CASE("V1: the set_level of a deposed leader has no effect") {
 }
 
 TEST_CASE("V1: a standby below the level does not become a voter") {
-  membership_world cluster{{{a, new_build}, {b, new_build}, {c, new_build}}};
-  REQUIRE(cluster.until([&] { return standing_of(cluster).level == registry::newest_level; }));
-  cluster.start(voter_id{4}, "d");
-  const auto answer = cluster.change({0, voter_change::add, "d", {}, {}});
+  levels_of_voters leader{served + 1, a};
+  leader.rule.level_is(served + 1, true);
+  for (const auto id : {b, c})
+    leader.hear(id, served + 1);
+  const change_voters addition{0, voter_change::add, "d", {}, {}};
+  leader.hear(voter_id{4}, served);
+  const auto answer = leader.ask(addition);
   CHECK(answer.state == change_state::refused);
-  CHECK(answer.why.find("too old for feature level 6") != std::string::npos);
+  CHECK(answer.why.find("too old for feature level 7") != std::string::npos);
+  leader.hear(voter_id{4}, served + 1);
+  CHECK(leader.ask(addition).state == change_state::waiting);
+  CHECK(leader.out.proposal.has_value());
 }
 
-TEST_CASE("V1: a new cluster starts at the lowest level of its founders") {
-  membership_world cluster{{{a, new_build}, {b, new_build}, {c, old_build}}};
-  let_lead(cluster, a);
-  REQUIRE(cluster.commit());
-  cluster.run(5s);
-  CHECK(standing_of(cluster).level == 0);
-  CHECK(standing_of(cluster).phase == cluster_phase::serving);
+TEST_CASE("V3: a leader raises an old level before it admits a session, and then begins") {
+  for (std::uint64_t level = 0; level < served; ++level)
+    for (const auto phase : {cluster_phase::serving, cluster_phase::legacy, cluster_phase::founded,
+                             cluster_phase::restored, cluster_phase::blank}) {
+      founding rule{lease_options{.ttl = 7s}, time_point{}};
+      rule.applied({level, phase, index{70}});
+      CHECK_FALSE(rule.admits_sessions());
+      const registry::command wanted =
+        registry::set_level{served, first_epoch, phase == cluster_phase::legacy, 7000};
+      const auto next = [&rule] { return rule.next(time_point{1h}, noon_ms, first_epoch); };
+      CHECK(next().value_or(paxos::entry{}).data == encode(wanted));
+      CHECK(rule.take_notices().size() == (phase == cluster_phase::blank ? 0 : 1));
+      CHECK_FALSE(next());
+      rule.leadership_changed(); // The entry may be lost with its epoch.
+      CHECK(next().value_or(paxos::entry{}).data == encode(wanted));
+      CHECK_FALSE(rule.admits_sessions());
+
+      rule.applied({served, cluster_phase::restored, index{71}});
+      CHECK(rule.admits_sessions());
+      CHECK(next().value_or(paxos::entry{}).kind == paxos::entry_kind::begin);
+    }
+}
+
+TEST_CASE("V3: a renewal waits for the raise of the level") {
+  lessor_fixture::leading_lessor leader;
+  leader.keeper.admit_sessions(false);
+  leader.lead();
+  leader.open();
+  const auto round = leader.renew_once(1).confirms.at(0);
+  CHECK(lessor_fixture::all<renewed>(leader.confirm(round)).empty());
+  leader.keeper.admit_sessions(true);
+  CHECK(lessor_fixture::all<renewed>(leader.keeper.take_output()).at(0).n == 1);
+}
+
+TEST_CASE("V3: a majority is enough to raise an old level, and locks and tokens stay") {
+  for (std::uint64_t level = 0; level < served; ++level) {
+    CAPTURE(level);
+    registry::test::world old{level};
+    REQUIRE(old.lock(old.join("n"), 1, {"k"}).code == registry::status::ok);
+    membership_world cluster{{}, &old.reg, {c}};
+    REQUIRE(cluster.until([&] { return standing_of(cluster).level == served; }));
+    const auto& state = cluster.at(cluster.leader().value_or(a)).machine();
+    const registry::query_why why{registry::test::key("k")};
+    const auto holder = state.ask(why).holder;
+    REQUIRE(holder.has_value());
+    CHECK(holder.value_or(lock_holder{}).node == "n");
+    CHECK(state.standing().phase == cluster_phase::serving);
+    CHECK(state.standing().last.value < old.at.value + 10);
+  }
+}
+
+TEST_CASE("V3: a voter asks a leader that keeps an old level to raise it") {
+  levels_of_voters follower{served, b};
+  CHECK_FALSE(follower.asks_within(5s));
+  follower.rule.level_is(served - 1, false); // It is catching up.
+  CHECK_FALSE(follower.asks_within(5s));
+  follower.rule.level_is(served - 1, true);
+  CHECK_FALSE(follower.asks_within(1s));
+  CHECK(follower.asks_within(1s));
+  follower.rule.voters_are(slot{9}, {{{b, "b"}, {c, "c"}}}); // A standby has no say.
+  CHECK_FALSE(follower.asks_within(5s));
+}
+
+TEST_CASE("V3: a leader opens no session for an old node behind a relay") {
+  const auto refusal = [](const char* version, std::uint64_t ttl_ms) {
+    lessor_fixture::leading_lessor leader;
+    leader.lead();
+    registry::open_session request;
+    request.node = node_id{1};
+    request.name = "n";
+    request.ttl_ms = ttl_ms;
+    if (version != nullptr)
+      request.labels.emplace(registry::version_label, version);
+    leader.keeper.step(leader.now, caller{.node = request.node, .is_relayed = true},
+                       submit{{encode(registry::command{request})}});
+    const auto out = leader.keeper.take_output();
+    const auto told = lessor_fixture::all<answers>(out);
+    CHECK(out.proposals.size() + told.size() == 1);
+    return told.empty() ? std::string{} : told.front().items.at(0).detail;
+  };
+  CHECK(refusal("0.8.0", 3000) == describe_old_release("'n'", "the leader"));
+  CHECK_FALSE(refusal(nullptr, 0).empty());
+  for (const auto* version : {"0.9.0", "0.10.0", "1.0.0"})
+    CHECK(refusal(version, 3000).empty());
 }
 
 TEST_CASE("B1: a new cluster waits out a lease, also over a change of its leader") {
-  membership_world cluster{{{a, new_build}, {b, new_build}, {c, new_build}}};
+  membership_world cluster{founding_options{}};
   cluster.unix_ms = noon_ms;
   REQUIRE(cluster.commit());
   cluster.kill(cluster.leader().value_or(a));
@@ -127,31 +224,31 @@ TEST_CASE("B1: a new cluster waits out a lease, also over a change of its leader
 
 TEST_CASE("B1: only a new cluster without a predecessor begins at once") {
   const auto lease = lease_options{}.expire_after();
-  constexpr founding_options first{.level = 1, .first_start = true};
-  CHECK_FALSE(base_at(lease, cluster_phase::founded, new_build));
-  CHECK(base_at(lease + 1us, cluster_phase::founded, new_build));
+  constexpr founding_options first{.first_start = true};
+  CHECK_FALSE(base_at(lease, cluster_phase::founded, {}));
+  CHECK(base_at(lease + 1us, cluster_phase::founded, {}));
   CHECK(base_at(0s, cluster_phase::founded, first));
   CHECK_FALSE(base_at(lease, cluster_phase::restored, first));
   CHECK(base_at(lease + 1us, cluster_phase::restored, first));
 }
 
 TEST_CASE("B2: tokens start at the time of day, or at the floor") {
-  CHECK(base_at(1min, cluster_phase::founded, new_build) == noon_ms * 1000);
-  CHECK(base_at(1min, cluster_phase::restored, new_build) == noon_ms * 1000);
-  constexpr founding_options floored{.level = 1, .token_floor = 5000};
+  CHECK(base_at(1min, cluster_phase::founded, {}) == noon_ms * 1000);
+  CHECK(base_at(1min, cluster_phase::restored, {}) == noon_ms * 1000);
+  constexpr founding_options floored{.token_floor = 5000};
   CHECK(base_at(1min, cluster_phase::restored, floored, 1) == 5000);
   CHECK(base_at(1min, cluster_phase::serving, floored) == 5000);
-  CHECK_FALSE(base_at(1min, cluster_phase::serving, {.level = 1, .token_floor = 70}));
-  CHECK(base_at(1min, cluster_phase::founded, new_build, ~std::uint64_t{0}) <= max_token_base);
+  CHECK_FALSE(base_at(1min, cluster_phase::serving, {.token_floor = 70}));
+  CHECK(base_at(1min, cluster_phase::founded, {}, ~std::uint64_t{0}) <= max_token_base);
 }
 
 TEST_CASE("B2: tokens that were ahead of the clock grow after a restore, or nothing is granted") {
   constexpr std::uint64_t hour_ms = 3'600'000;
   constexpr auto last = (noon_ms + 100 * hour_ms) * 1000;
   const auto first_token = [&](std::uint64_t saved_ms, std::uint64_t now_ms, std::uint64_t floor) {
-    founding rule{lease_options{.founding = {.level = 2, .token_floor = floor}}, time_point{1h}};
-    rule.applied({2, cluster_phase::restored, index{last}, {}, saved_ms});
-    const auto entry = rule.next(time_point{1h} + 1min, now_ms, first_epoch, {2, {}});
+    founding rule{lease_options{.founding = {.token_floor = floor}}, time_point{1h}};
+    rule.applied({served, cluster_phase::restored, index{last}, {}, saved_ms});
+    const auto entry = rule.next(time_point{1h} + 1min, now_ms, first_epoch);
     index base;
     CHECK(rule.needs_floor_above() == (entry ? std::nullopt : std::optional{last}));
     CHECK((!entry || decode(entry->data, base)));
@@ -177,9 +274,9 @@ TEST_CASE("B2: tokens that were ahead of the clock grow after a restore, or noth
 
 TEST_CASE("B1: no lock is granted and no singleton starts before the cluster begins") {
   using namespace registry;
-  registry::test::world world;
+  registry::test::world world{0};
   world.begin_epoch(1);
-  world.apply(set_level{1, first_epoch});
+  world.apply(set_level{newest_level, first_epoch});
   SUBCASE("new") {}
   SUBCASE("restored") {
     REQUIRE(world.reg.restore(first_image(world.reg.image()).value_or(blob{})));

@@ -30,10 +30,14 @@ using namespace std::chrono_literals;
 class membership_world {
 public:
   /// Voters a, b, c with the ids 1, 2, 3.
-  /// `founders`: how each of them founds a cluster.
-  explicit membership_world(std::map<voter_id, founding_options> founders = {})
-      : builds(std::move(founders)) {
-    found(3);
+  /// `old`: the state that their stores begin with, if any. `down`: these do not run.
+  explicit membership_world(founding_options how = {.first_start = true},
+                            const registry::machine* old = nullptr,
+                            const std::vector<voter_id>& down = {})
+      : options(how) {
+    found(3, old);
+    for (const auto id : down)
+      kill(id);
     REQUIRE(until([this] { return leader().has_value(); }));
   }
 
@@ -55,7 +59,7 @@ public:
     if (!one.store)
       one.store = std::make_unique<storage::memory_store>(id);
     auto state = one.store->load().state;
-    lease_options leases{.founding = builds[id]};
+    lease_options leases{.founding = options};
     leases.alone = promises[id];
     one.x.emplace(state, initial_, timing_for(3s), bounds, leases,
                   generator{id.value * 7 + ++starts_}, now);
@@ -194,8 +198,8 @@ public:
 
   time_point now{1h};
   paxos::limits bounds;
-  /// What each voter runs from its next start on; by default a build of level 0.
-  std::map<voter_id, founding_options> builds;
+  /// For each voter from its next start on.
+  founding_options options{.first_start = true};
   /// S11: what each voter shares with its node from its next start on.
   std::map<voter_id, std::shared_ptr<sole_voter>> promises;
   /// The time of day; 0: not known.
@@ -222,11 +226,17 @@ private:
     return result;
   }
 
-  void found(std::size_t voters) {
+  void found(std::size_t voters, const registry::machine* old = nullptr) {
     for (std::uint64_t i = 1; i <= voters; ++i)
       initial_.members.push_back({voter_id{i}, name_of(voter_id{i}), {}});
-    for (const auto& who : initial_.members)
+    for (const auto& who : initial_.members) {
+      if (old != nullptr) {
+        const paxos::write_snapshot image{slot{1}, old->standing().last, initial_, old->image()};
+        auto& store = all_[who.id].store = std::make_unique<storage::memory_store>(who.id);
+        REQUIRE(store->append({{write_id{1}, {image, paxos::write_truncate{slot{1}}}}}).ok());
+      }
       start(who.id, who.name);
+    }
   }
 
   bool pump(node_id id, agent& from) {

@@ -664,7 +664,7 @@ TEST_CASE("a refused resolve reaches the waiting messages, or else the log") {
   f.send();
   CHECK(f.one->refused == std::vector{errc::no_host});
   CHECK(f.warnings.empty());
-  // This cluster's feature level has no always-on singletons.
+  f.one->how.type.clear(); // An always-on singleton would wait for a host of its type.
   f.one->how.activate = registry::activation::always;
   f.names->turn_on(f.x.now, f.one);
   f.run(2s);
@@ -687,7 +687,6 @@ TEST_CASE("a name whose last handle goes while a caller waits for it is forgotte
 
 TEST_CASE("R10: a handle that has let go for a stop turns its singleton on again") {
   fixture f;
-  f.x.apply(registry::set_level{1, f.x.machine.epoch()});
   f.run(lease_options{}.ttl);
   f.one->how.activate = registry::activation::always;
   f.send();

@@ -148,7 +148,6 @@ TEST_CASE("F4: a forced release that is refused fails under the id that the call
 
 TEST_CASE("F4: a forced release of a shared key picks the oldest process of the named node") {
   joined_world cluster{2};
-  cluster.apply(registry::set_level{2, cluster.machine.epoch()});
   registry::acquire reader{{}, local_actor_id{1}, {key("job")}};
   reader.kind = registry::ownership::strict;
   reader.co_holders = 1;

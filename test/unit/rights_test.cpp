@@ -12,16 +12,15 @@ namespace {
 
 const caller client{node};
 const caller alice{node, "alice"};
-const caller unknown{node, std::nullopt};
 
-/// A leader at level 1 with a session of the node "n".
+/// A leader with a session of the node "n".
 struct guarded_lessor : leading_lessor {
-  explicit guarded_lessor(bool require_operator = true, std::uint64_t level = 1)
+  explicit guarded_lessor(bool require_operator = true)
       : leading_lessor{.keeper = {self, {.require_operator = require_operator}}} {
     lead();
     open();
     applied_note note{slot{++slots}, {}};
-    note.standing.level = level;
+    note.standing.level = registry::newest_level;
     keeper.applied(now, note);
   }
 
@@ -90,7 +89,7 @@ TEST_CASE("S6: only an operator's command is proposed, and both are recorded") {
 }
 
 TEST_CASE("S6: only an operator may record a backup") {
-  guarded_lessor leader{true, registry::backup_time_level};
+  guarded_lessor leader;
   CHECK(proposed(leader.send_command(client, registry::record_backup{}))
         == texts{": record a backup"});
   CHECK(proposed(leader.send_command(alice, registry::record_backup{}))
@@ -98,7 +97,7 @@ TEST_CASE("S6: only an operator may record a backup") {
 }
 
 TEST_CASE("S6: only an operator may drop messages") {
-  guarded_lessor leader{true, registry::message_orders_level};
+  guarded_lessor leader;
   const registry::record_order order{{}, term::from_canonical("1"), "drop 1 message"};
   CHECK(proposed(leader.send_command(client, order))
         == texts{": change the messages of singleton 1"});
@@ -109,7 +108,7 @@ namespace {
 /// A leader whose registry has a singleton that sleeps, with a tag, a row and an answer.
 struct with_sleeper {
   explicit with_sleeper(bool is_host) {
-    apply(registry::set_level{registry::message_orders_level, {}});
+    apply(registry::set_level{registry::newest_level, {}});
     registry::open_session opening;
     opening.node = node;
     opening.name = "h";
@@ -136,7 +135,7 @@ struct with_sleeper {
     (void)voter.take_output();
 
     applied_note note{slot{leader.slots}, {registry::session_opened{other, node, "h", 0, is_host}}};
-    note.standing.level = registry::message_orders_level;
+    note.standing.level = registry::newest_level;
     leader.keeper.applied(leader.now, note);
   }
 
@@ -168,7 +167,7 @@ struct with_sleeper {
 
   registrar voter;
   std::uint64_t entries = 0;
-  guarded_lessor leader{true, registry::message_orders_level};
+  guarded_lessor leader;
   session_id other{session.value + 1};
   registry::save ack{.from = {},
                      .key = term::from_canonical("1"),
@@ -221,6 +220,8 @@ TEST_CASE("S6: the record of a refusal names the certificate") {
         == texts{"node n with the certificate jobs is no operator, and may not drain node other"});
   CHECK(out.proposals.at(0).command
         == encode(registry::command{registry::record_call{node, {}, "drain node other", "jobs"}}));
+  CHECK(all<answers>(out).at(0).items.at(0).detail.starts_with(
+    "only an operator may drain node other, and the certificate jobs names no operator: use"));
 }
 
 TEST_CASE("S6: any node may lock, read, drain itself and prove an end") {
@@ -230,7 +231,7 @@ TEST_CASE("S6: any node may lock, read, drain itself and prove an end") {
   CHECK(leader.send(client, read{1, registry::query_counts{}}).confirms.size() == 1);
   CHECK(leader.keeper.permits(leader.now, client, change_voters{}));
   const certify proof{{node_id{3}, {}, end_reason::process_died, std::string(16, 's'), {}}};
-  CHECK(proposed(leader.send(unknown, proof)) == texts{"call"});
+  CHECK(proposed(leader.send(client, proof)) == texts{"call"});
 }
 
 TEST_CASE("S6: forced releases, backups and changes of the voters need an operator") {
@@ -254,19 +255,9 @@ TEST_CASE("S6: forced releases, backups and changes of the voters need an operat
         voter_change::move_leader, static_cast<voter_change>(99)}) {
     const change_voters change{6, kind, "c", {}, {}};
     CHECK_FALSE(leader.keeper.permits(leader.now, client, change));
-    // A node of 0.1.0 reads only this report.
-    registry::report report;
-    REQUIRE(registry::decode(all<read_answer>(leader.keeper.take_output()).at(0).what, report));
-    CHECK(std::get<voter_set>(report).state == change_state::refused);
+    CHECK_FALSE(all<read_answer>(leader.keeper.take_output()).at(0).forbidden.empty());
     CHECK(leader.keeper.permits(leader.now, alice, change));
   }
-}
-
-TEST_CASE("S6: a call that an old voter has relayed is neither admitted nor refused") {
-  guarded_lessor leader;
-  const auto out = leader.send_command(unknown, registry::drain{{}, "other", true});
-  CHECK(out.proposals.empty());
-  CHECK(out.send.empty());
 }
 
 TEST_CASE("S6: a call that is repeated until it is done is recorded once") {
@@ -283,15 +274,6 @@ TEST_CASE("S6: a call that is repeated until it is done is recorded once") {
     {}, term::from_canonical("7"), registry::control_action::restart, {}};
   CHECK(leader.send_command(alice, restart).proposals.size() == 2);
   CHECK(leader.send_command(alice, restart).proposals.size() == 2);
-}
-
-TEST_CASE("S6: at level 0 a call is judged and logged, but not recorded") {
-  guarded_lessor leader{true, 0};
-  const registry::drain drain{{}, "other", true};
-  CHECK(leader.send_command(client, drain).proposals.empty());
-  const auto out = leader.send_command(alice, drain);
-  CHECK(proposed(out) == texts{"call"});
-  CHECK(out.notices.size() == 1);
 }
 
 TEST_CASE("S6: a relay passes on the certificate's operator, and only a voter may be a relay") {
@@ -315,7 +297,7 @@ TEST_CASE("S6: the history lists the calls, however much has happened since") {
   machine.time_is(static_cast<std::uint64_t>(std::chrono::system_clock::now().time_since_epoch()
                                              / std::chrono::milliseconds{1}));
   machine.begin_epoch(index{1}, {1, self}, out);
-  machine.apply(index{2}, registry::set_level{1, {1, self}}, out);
+  machine.apply(index{2}, registry::set_level{registry::newest_level, {1, self}}, out);
   registry::open_session joined;
   joined.node = node;
   joined.name = "n";

@@ -2,6 +2,7 @@
 
 #include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/session/join/hellos.hpp"
+#include "libpaxtor/session/join/ttl_guard.hpp"
 #include "libpaxtor/session/voter/founding.hpp"
 #include "libpaxtor/session/voter/new_cluster.hpp"
 #include "libpaxtor/session/voter/session_ttls.hpp"
@@ -50,7 +51,6 @@ hello_frame hello_of(char name, duration ttl, bool votes, std::optional<std::uin
   auto hello = hello_test::hello_from(cluster_id{7}, name, "ab");
   hello.voter = votes ? hello.voter : voter_id{};
   hello.ttl_us = static_cast<std::uint64_t>(ttl.count());
-  hello.newest_level = registry::newest_level;
   hello.level = level;
   return hello;
 }
@@ -60,21 +60,20 @@ std::string refusal(const hello_frame& one, const hello_frame& other) {
   std::string why;
   std::string why_there;
   CHECK(judge_hello(one, other, why) == judge_hello(other, one, why_there));
-  CHECK(is_ttl_refusal(why) == is_ttl_refusal(why_there));
   return why;
 }
 
 } // namespace
 
 TEST_CASE("S8: the log knows each session's ttl from level 2 on") {
-  registry::test::world with_ttl;
-  registry::test::world without;
+  registry::test::world with_ttl{0};
+  registry::test::world without{0};
   for (auto* world : {&with_ttl, &without}) {
     world->begin_epoch(1);
     world->ask(world == &with_ttl ? opening(1, 40'000, 50'000) : opening(1, 0));
     world->apply(registry::set_level{1, world->reg.epoch(), false, 7000});
   }
-  // A voter of 0.2.0 skips the new fields.
+  // Replay below level 2 skips these fields.
   CHECK(with_ttl.reg.image() == without.reg.image());
   CHECK(registry::version_of_image(with_ttl.reg.image().view()) == 9);
 
@@ -137,40 +136,23 @@ TEST_CASE("S8: a client node chooses its ttl within the leader's bounds") {
   CHECK(lessor_fixture::all<answers>(out).at(0).items.at(0).code == registry::status::conflict);
 }
 
-TEST_CASE("S8: the session of an older node gets the ttl of the voter that it is linked with") {
-  const auto proposed = [](std::uint64_t own_ms, std::uint64_t link_ms) {
-    leading_lessor leader{
-      .keeper = {lessor_fixture::self, {.founding = {.level = 2}, .max_session_ttl = 9s}}};
-    leader.lead();
-    leader.keeper.step(leader.now, caller{.node = node_id{1}, .link_ttl_ms = link_ms},
-                       submit{{encode(registry::command{opening(1, own_ms, 1)})}});
-    registry::command command;
-    REQUIRE(decode(leader.keeper.take_output().proposals.at(0).command, command));
-    CHECK(std::get<registry::open_session>(command).max_ttl_ms == 9000);
-    return std::get<registry::open_session>(command).ttl_ms;
-  };
-  CHECK(proposed(0, 0) == 3000);
-  CHECK(proposed(0, 20'000) == 20'000);
-  CHECK(proposed(5000, 20'000) == 5000);
+TEST_CASE("B1: a leader writes the longest ttl that it allows into each opening") {
+  leading_lessor leader{.keeper = {lessor_fixture::self, {.max_session_ttl = 9s}}};
+  leader.lead();
+  leader.keeper.step(leader.now, node_id{1},
+                     submit{{encode(registry::command{opening(1, 5000, 1)})}});
+  CHECK(leader.keeper.take_output().proposals.at(0).command
+        == encode(registry::command{opening(1, 5000, 9000)}));
 }
 
-TEST_CASE("S8: nodes with different ttls link only at level 2") {
+TEST_CASE("S8: nodes with different ttls link, but voters only from level 2 on") {
   const auto none = std::nullopt;
   CHECK(refusal(hello_of('a', 3s, true, 2), hello_of('b', 5s, true, none)).empty());
-  CHECK(refusal(hello_of('a', 3s, true, 2), hello_of('x', 5s, false, none)).empty());
-  CHECK(refusal(hello_of('y', 3s, false, none), hello_of('x', 5s, false, none)).empty());
-  const auto low = refusal(hello_of('a', 3s, true, 1), hello_of('x', 5s, false, 2));
-  CHECK(is_ttl_refusal(low));
-  CHECK(mentions(low, "raise-level"));
-  CHECK(is_ttl_refusal(refusal(hello_of('a', 3s, true, none), hello_of('b', 5s, true, none))));
-  // A client waits for a cluster that is being founded.
-  const auto early = refusal(hello_of('a', 3s, true, none), hello_of('x', 5s, false, none));
-  CHECK_FALSE(early.empty());
-  CHECK_FALSE(is_ttl_refusal(early));
-  auto old = hello_of('x', 5s, false, none);
-  old.newest_level = 0;
-  CHECK(is_ttl_refusal(refusal(hello_of('a', 3s, true, 2), old)));
-  CHECK(refusal(hello_of('a', 5s, true, 2), old).empty());
+  CHECK(refusal(hello_of('a', 3s, true, 1), hello_of('b', 3s, true, 1)).empty());
+  // A client node has no session before the level is raised.
+  CHECK(refusal(hello_of('a', 3s, true, 1), hello_of('x', 5s, false, none)).empty());
+  CHECK(mentions(refusal(hello_of('a', 3s, true, 1), hello_of('b', 5s, true, 1)), "same --ttl"));
+  CHECK_FALSE(refusal(hello_of('a', 3s, true, none), hello_of('b', 5s, true, none)).empty());
 }
 
 TEST_CASE("S8: below level 2 a voter does not start with a shorter ttl") {
@@ -215,7 +197,7 @@ TEST_CASE("S8: the registry's clock suits the shortest ttl, and runs for the lon
 }
 
 TEST_CASE("B1: a restored cluster waits out the longest ttl of the old one") {
-  registry::test::world world;
+  registry::test::world world{0};
   world.begin_epoch(1);
   world.ask(opening(1, 0));
   world.reg.time_is(5'000'000);
@@ -238,20 +220,20 @@ TEST_CASE("B1: a restored cluster waits out the longest ttl of the old one") {
   CHECK(standing.ttls.longest_ms == longest_ms);
   CHECK(standing.restored_time_ms == 5'000'000);
 
-  const lease_options leases{.founding = {.level = 2}};
+  const lease_options leases;
   founding rule{leases, time_point{}};
   rule.applied(standing);
   const auto end = time_point{} + leases.expire_after(logged_ttl(longest_ms));
-  CHECK_FALSE(rule.next(end, 7'000'000, {}, {2, {}}));
-  CHECK(rule.next(end + 1us, 7'000'000, {}, {2, {}}));
+  CHECK_FALSE(rule.next(end, 7'000'000, {}));
+  CHECK(rule.next(end + 1us, 7'000'000, {}));
 }
 
 TEST_CASE("B1: a new cluster waits out the longest ttl that it allows") {
-  const lease_options leases{.founding = {.level = 2}, .max_session_ttl = 30s};
+  const lease_options leases{.max_session_ttl = 30s};
   founding rule{leases, time_point{}};
-  rule.applied({2, registry::cluster_phase::founded, index{2}});
-  CHECK_FALSE(rule.next(time_point{30s}, 1, {}, {2, {}}));
-  CHECK(rule.next(time_point{31s}, 1, {}, {2, {}}));
+  rule.applied({registry::newest_level, registry::cluster_phase::founded, index{2}});
+  CHECK_FALSE(rule.next(time_point{30s}, 1, {}));
+  CHECK(rule.next(time_point{31s}, 1, {}));
 }
 
 } // namespace paxtor::session::session_ttl_test

@@ -17,7 +17,6 @@ namespace {
 constexpr voter_id a{1};
 constexpr voter_id b{2};
 constexpr voter_id c{3};
-constexpr founding_options new_build{.level = registry::newest_level, .first_start = true};
 
 /// One step of the world. Its links take no time, so whatever takes longer has waited for a timer.
 constexpr auto at_once = 5ms;
@@ -41,7 +40,7 @@ voter_id after(voter_id id) {
 }
 
 struct cluster : membership_world {
-  cluster() : membership_world({{a, new_build}, {b, new_build}, {c, new_build}}) {
+  cluster() {
     for (const auto id : {a, b, c})
       at(id).set_seal(seal_of(id));
     run(1s);
@@ -53,12 +52,6 @@ struct cluster : membership_world {
   void certify_to(voter_id to, const paxos::death_proof& proof) {
     at(to).step(now, node_id{600},
                 certify{{proof.node, {}, registry::end_reason::process_died, proof.secret, "-"}});
-  }
-
-  void downgrade(voter_id id) {
-    builds[id] = {};
-    start(id, name_of(id));
-    run(1s);
   }
 
   [[nodiscard]] ballot epoch() { return at(*leader()).state().at; }
@@ -224,21 +217,10 @@ TEST_CASE("L7: move-leader moves to the voter that it names, or says why not") {
   CHECK(x.change(move_to(name_of(x.third))).state == change_state::done);
 }
 
-TEST_CASE("L7: a voter of 0.1.0 votes for a successor, but never becomes one") {
-  cluster x;
-  x.downgrade(x.second);
-  const auto old = x.ask(move_to(name_of(x.second)));
-  CHECK(old.state == change_state::refused);
-  CHECK(old.why.ends_with("upgrade it"));
-  x.at(x.first).retire(x.now);
-  x.run(at_once);
-  CHECK(x.leader() == x.third);
-}
-
 TEST_CASE("L7: without a follower that can take over, the offer runs out and the leader leads on") {
   cluster x;
-  x.downgrade(x.second);
   x.kill(x.third);
+  x.at(x.second).retire(x.now); // It applies for no offer then.
   x.at(x.first).retire(x.now);
   CHECK(x.at(x.first).get_proposer().hands_over());
   CHECK(x.until([&] { return !x.at(x.first).get_proposer().hands_over(); }, 300ms));
@@ -329,7 +311,7 @@ TEST_CASE("L8: all voters agree on the order of the candidates") {
 TEST_CASE("S7: a new leader announces itself to each session once, after its epoch has begun") {
   const time_point now{1h};
   const ballot epoch{2, a};
-  leader_service leader{a, {.founding = new_build}};
+  leader_service leader{a, {}};
   leader.leadership_changed(now, {true, epoch, a});
   leader.applied(now, {slot{1}, {registry::session_opened{session_id{5}, node_id{100}, "n"}}});
   CHECK(leader.take_output().send.empty());
@@ -346,8 +328,7 @@ TEST_CASE("S7: a follower passes a recent request on to the next leader") {
   state.self = a;
   time_point now{1h};
   const auto times = timing_for(3s);
-  leader_side follower{state, three_voters(), times, {}, {.founding = new_build}, generator{1},
-                       now};
+  leader_side follower{state, three_voters(), times, {}, {}, generator{1}, now};
   const auto ask = [&](std::uint64_t node, const registry::command& command) {
     follower.step(now, node_frame{cluster_id{7}, node_id{node}, {}, submit{{encode(command)}}});
   };

@@ -15,12 +15,12 @@ namespace paxtor::session {
 /// Returns whether the sender of this hello is older than 0.9.0.
 [[nodiscard]] bool is_old_release(const hello_frame& hello);
 
-/// The line for the operators of both nodes. `old_node` and `new_node`: as the text is to name them.
+/// The line for the operators of both nodes, which it names as they are given.
 [[nodiscard]] std::string describe_old_release(const std::string& old_node,
                                                const std::string& new_node);
 
-/// Returns why a leader opens no session for the node of `request`, or nothing if it may. A voter of
-/// 0.9.0 links with old nodes, and relays their requests.
+/// Returns why a leader opens no session for the node of `request`, or nothing if it may. A voter
+/// of 0.9.0 links with old nodes, and relays their requests.
 [[nodiscard]] std::string check_session_release(const registry::open_session& request,
                                                 bool is_relayed);
 

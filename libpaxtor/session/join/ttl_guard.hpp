@@ -2,8 +2,8 @@
 
 /// \file
 /// Below feature level 2 the log does not know a session's ttl. So the leader that raises the level
-/// gives all sessions its own, and a leader of 0.9.0 that keeps the level waits for its own. That is
-/// safe only if no lease is longer. These rules ensure it (S8). Pure.
+/// gives all sessions its own, and a leader of 0.9.0 that keeps the level waits for its own. That
+/// is safe only if no lease is longer. These rules ensure it (S8). Pure.
 
 #include <cstdint>
 #include <string>
