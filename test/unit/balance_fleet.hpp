@@ -50,7 +50,7 @@ struct fleet : cluster_world {
   /// The hosts that no probe reaches.
   std::set<std::string> unreachable;
 
-  explicit fleet(std::uint64_t level = offer_level) : cluster_world(0, false, level) {}
+  fleet() : cluster_world(0) {}
 
   void add(const std::string& name, host_setup setup = {}) {
     setup.types.push_back(schema_tag("job", setup.schema));
@@ -144,11 +144,6 @@ struct fleet : cluster_world {
   [[nodiscard]] bool says(const std::string& text) const {
     return leader.status(reg).find(text) != std::string::npos;
   }
-};
-
-/// Its hosts cannot decline, and a failure halts the leader.
-struct level_5_fleet : fleet {
-  level_5_fleet() : fleet(balance_level) {}
 };
 
 } // namespace paxtor::registry::test::balance

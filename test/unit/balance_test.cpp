@@ -296,57 +296,6 @@ TEST_CASE_FIXTURE(fleet, "R22: keys that come and go do not keep the others movi
   CHECK(spread()["h2"] >= 10);
 }
 
-TEST_CASE_FIXTURE(level_5_fleet, "R22: a failed start stops the leader, and the next one too") {
-  scale_out(40);
-  broken = {"h2"};
-  lead(3 * calm);
-  REQUIRE(reg.restore(reg.image()));
-  leader = balancer{calm};
-  lead(3 * calm);
-  CHECK(steps == 1);
-  CHECK(spread() == loads{{"h1", 40}});
-  CHECK(warns("failed on node h2 (no database on h2)"));
-  broken = {};
-  SUBCASE("until the host is replaced") {
-    die("h2", killed);
-    add("h2");
-  }
-  SUBCASE("until the level is raised") {
-    apply(set_level{offer_level, reg.epoch()});
-  }
-  SUBCASE("until an operator rebalances") {
-    ask(rebalance{from(caller), 1, {}});
-  }
-  lead(2 * calm);
-  CHECK(spread()["h2"] == 20);
-  CHECK(leader.warning().empty());
-}
-
-TEST_CASE_FIXTURE(level_5_fleet, "R22: a host that keeps crashing does not repeat a failed move") {
-  scale_out(8);
-  add("bad");
-  broken = {"h2"};
-  for (int crash = 1; crash <= 4; ++crash) {
-    die("bad", aborted);
-    add("bad");
-    if (crash >= 2)
-      lead(2 * calm);
-  }
-  CHECK(steps == 1);
-}
-
-TEST_CASE_FIXTURE(level_5_fleet, "R22: a poller that loses work in its move stops the leader") {
-  scale_out(60);
-  const auto step = next_plan();
-  apply(step);
-  ask(singleton_exited{from(hosts["h1"]), step.moves[0].name, step.moves[0].grant, false,
-                       std::string{singleton_exited::loss_prefix} + "work left"});
-  settle();
-  lead(3 * calm);
-  CHECK(steps == 0);
-  CHECK(warns("work left"));
-}
-
 TEST_CASE_FIXTURE(fleet, "R22: an operator's failed move does not stop the leader") {
   scale_out(8);
   broken = {"h2"};
@@ -489,17 +438,6 @@ TEST_CASE_FIXTURE(fleet, "R22: the chance of the hash causes no warning") {
     lead(2 * balancer::lasting_after);
     CHECK(leader.warning().empty());
   }
-}
-
-TEST_CASE("R22: the option takes effect when the level is raised") {
-  fleet w{balance_level - 1};
-  w.scale_out(20);
-  w.lead(5 * calm);
-  CHECK(w.steps == 0);
-  CHECK(w.warns("raise-level"));
-  w.apply(set_level{balance_level, w.reg.epoch()});
-  w.lead(2 * calm);
-  CHECK(w.spread()["h2"] == 10);
 }
 
 TEST_CASE_FIXTURE(fleet, "R22: the history says who has moved a key") {

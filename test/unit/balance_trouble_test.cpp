@@ -108,12 +108,6 @@ TEST_CASE_FIXTURE(one_offer, "offer: a drained host that declines it moves the k
   CHECK(spread() == loads{{"h2", 2}});
 }
 
-TEST_CASE_FIXTURE(level_5_fleet, "offer: there is none below level 6") {
-  scale_out(2);
-  apply(next_plan());
-  CHECK_FALSE(std::get<hand_over>(told[hosts["h1"]].back()).offer.valid());
-}
-
 // -- nothing halts for good -----------------------------------------------------------------------
 
 TEST_CASE_FIXTURE(fleet, "R22: other keys move at once in place of those that decline") {
@@ -418,9 +412,9 @@ TEST_CASE_FIXTURE(fleet, "R22: a key that waits is no partner of an exchange") {
 TEST_CASE("R22: a host that was left out in the middle of a round begins a new one") {
   balance_round round;
   round.began_at = paxtor::index{7};
-  round.on_step(1, offer_level);
+  round.on_step(1, newest_level);
   CHECK(round.began_at.valid());
-  round.on_step(0, offer_level);
+  round.on_step(0, newest_level);
   CHECK_FALSE(round.began_at.valid());
 }
 

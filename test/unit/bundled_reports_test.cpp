@@ -14,8 +14,7 @@ namespace {
 struct starting_world : cluster_world {
   started report;
 
-  explicit starting_world(std::uint64_t level = bundled_reports_level)
-      : cluster_world(1, false, level), report{{}, key("a"), use("a").grant, local_actor_id{1}} {
+  starting_world() : cluster_world(1), report{{}, key("a"), use("a").grant, local_actor_id{1}} {
     report.more.push_back({key("b"), use("b").grant, local_actor_id{2}});
     report.more.push_back({key("c"), use("c").grant, local_actor_id{3}});
   }
@@ -53,10 +52,7 @@ TEST_CASE("R16: a report with one wrong instance starts none") {
   CHECK(w.state("b") == "starting");
 }
 
-TEST_CASE("R16: a bundle needs its level, and is checked like a single report") {
-  starting_world old{bundled_reports_level - 1};
-  CHECK(old.send_report() == status::invalid);
-  CHECK(old.ask(forget{old.from(old.caller), key("a"), {key("b")}}).code == status::invalid);
+TEST_CASE("R16: a bundle is checked like a single report") {
   starting_world w;
   std::vector<term> names(max_bundled_reports - 1, key("b"));
   CHECK(w.ask(forget{w.from(w.caller), key("a"), names}).code == status::ok);
@@ -69,7 +65,7 @@ TEST_CASE("R16: a bundle needs its level, and is checked like a single report") 
 }
 
 TEST_CASE("R16: a forget of several names outlasts their resolves, which the log has behind it") {
-  cluster_world w{1, false, bundled_reports_level};
+  cluster_world w{1};
   w.use("c");
   w.ask(forget{w.open_from(w.caller, 4), key("a"), {key("b"), key("c")}});
   w.check_image();
@@ -90,12 +86,11 @@ namespace {
 struct busy_world : world {
   registry::singleton_spec spec;
 
-  explicit busy_world(std::size_t names, std::uint64_t level = registry::bundled_reports_level)
-      : world(1, {}, {"counter"}) {
+  explicit busy_world(std::size_t names) : world(1, {}, {"counter"}) {
     spec.type = "counter";
     join_all();
-    apply(registry::set_level{level, machine.epoch()});
-    REQUIRE(until([&] { return at(0).level() == level; }));
+    apply(registry::set_level{registry::newest_level, machine.epoch()});
+    REQUIRE(until([&] { return at(0).level() == registry::newest_level; }));
     for (std::size_t i = 0; i < names; ++i)
       (void)at(0).resolve(now, name(i), spec);
     settle();
@@ -119,9 +114,6 @@ TEST_CASE("R16: starts that a node reports at once share entries") {
   x.settle();
   CHECK(x.logged<registry::started>() == 2);
   CHECK(x.notices<located>(0).size() == 100);
-  busy_world old{100, registry::bundled_reports_level - 1};
-  old.settle();
-  CHECK(old.logged<registry::started>() == 100);
 }
 
 TEST_CASE("R16: an instance that the cluster rejects ends alone") {

@@ -48,7 +48,7 @@ using seen_states = std::map<std::string, seen_state>;
 
 /// Saves states as their instances would, and keeps what users should see of them.
 struct writer : recorded_log {
-  explicit writer(std::uint64_t level = feed_level) : real(0, false, level) {
+  explicit writer(std::uint64_t level = newest_level) : real(0, false, level) {
     first_image = real.reg.image();
     first = real.at;
   }
@@ -326,7 +326,7 @@ unsigned run_readers(std::uint64_t seed) {
                               reader{{.type = "task", .key = key("k11").text()}}};
   for (auto left = random.below(40); left > 0; --left)
     log.add_entry(random);
-  log.log(set_level{feed_level, log.real.reg.epoch()});
+  log.log(set_level{newest_level, log.real.reg.epoch()});
   unsigned currents = 0;
   for (int step = 0; step < 300; ++step) {
     log.add_entry(random);
@@ -362,7 +362,7 @@ unsigned run_readers(std::uint64_t seed) {
 
 /// A voter that is driven by hand.
 struct one_voter {
-  explicit one_voter(std::uint64_t level = feed_level) : log(level) {}
+  explicit one_voter(std::uint64_t level = newest_level) : log(level) {}
 
   const machine& applied() {
     while (voter.apply_next(log)) {
@@ -694,9 +694,7 @@ TEST_CASE("D9: a page of an import cannot give a state another type") {
 
 TEST_CASE("D9: a prefix also finds the arrays that begin with it") {
   world w;
-  w.begin_epoch(1);
   const auto caller = w.join("caller");
-  w.apply(set_level{feed_level, w.reg.epoch()});
   for (const char* name :
        {R"("car")", R"("cart/1")", R"("cart/2")", R"("d")", R"(["cart",2])", R"(["d",2])"}) {
     save cmd{w.from(caller), state_kind::singleton, term::from_canonical(name), {}, {}, true};
@@ -719,7 +717,7 @@ TEST_CASE("D9: a map of level 2 is followed row by row from its next save on") {
   for (int row = 0; row < 5; ++row)
     w.log.put("hall", "seats", row, 3000);
   w.log.save_state("hall");
-  w.log.log(set_level{feed_level, w.log.real.reg.epoch()});
+  w.log.log(set_level{newest_level, w.log.real.reg.epoch()});
   reader all;
   (void)w.news_for(all);
   // The first two rows were in the cell's row.
@@ -774,7 +772,7 @@ TEST_CASE("D9: a reader begins again if the voter cannot know what was erased si
   }
   SUBCASE("the cursor is ahead of the log") {
     (void)w.news_for(all);
-    all.position.since = paxtor::index{1000};
+    all.position.since = w.log.real.at.next();
   }
   CHECK(w.news_for(all).starts_with("reset"));
 }

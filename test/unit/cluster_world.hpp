@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// A registry at feature level 1 with hosts that obey their orders, for tests.
+/// A registry with hosts that obey their orders, for tests.
 
 #include <array>
 #include <set>
@@ -24,7 +24,7 @@ inline singleton_spec job(activation activate = activation::usual) {
   return spec;
 }
 
-/// A cluster at feature level 1 whose hosts obey their orders when `settle` is called.
+/// A cluster whose hosts obey their orders when `settle` is called.
 struct cluster_world : world {
   std::map<std::string, session_id> hosts;
   std::map<std::string, node_id> nodes;
@@ -35,10 +35,13 @@ struct cluster_world : world {
   std::map<session_id, std::size_t> obeyed;
   session_id caller;
 
-  explicit cluster_world(int count, bool voters = false, std::uint64_t level = 1) {
-    begin_epoch(1);
+  /// An older `level` is reached by a raise from level 0.
+  explicit cluster_world(int count, bool voters = false, std::uint64_t level = newest_level)
+      : world(level == newest_level ? level : 0) {
+    if (level < newest_level)
+      begin_epoch(1);
     caller = join("caller");
-    if (level > 0)
+    if (level > reg.standing().level)
       apply(set_level{level, reg.epoch()});
     for (int i = 1; i <= count; ++i)
       add_host("h" + std::to_string(i), voters);
@@ -69,10 +72,16 @@ struct cluster_world : world {
     check_image();
   }
 
-  void die(const std::string& name, const char* how) {
+  void die(const std::string& name, const char* how, std::uint64_t culprit_hash = 0) {
     hosts.erase(name);
-    apply(certify_end{nodes.at(name), {}, end_reason::process_died, secret(), how});
+    apply(certify_end{nodes.at(name), {}, end_reason::process_died, secret(), how, culprit_hash});
     reap_all();
+  }
+
+  /// The singleton ends the process of its host, and only the guardian names it.
+  void crash(const std::string& name) {
+    die(host(name), aborted, culprit_hash_of(key(name).text()));
+    settle();
   }
 
   void expire(const std::string& name) {
@@ -163,10 +172,8 @@ struct cluster_world : world {
   }
 
   void quarantine(const std::string& name) {
-    for (int i = 0; i < 2; ++i) {
-      die(host(name), aborted);
-      settle();
-    }
+    crash(name);
+    crash(name);
     REQUIRE(state(name) == "quarantined");
   }
 };

@@ -11,7 +11,7 @@ constexpr ballot epoch{1, voter_id{1}};
 
 /// A registry that follows a log of 19d7842, whose keys are stored as they are written here.
 struct old_world : world {
-  explicit old_world(bool legacy = true) {
+  explicit old_world(bool legacy = true) : world(0) {
     if (legacy)
       reg.expect_legacy_log();
     begin_epoch(1);

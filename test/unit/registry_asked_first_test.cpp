@@ -1,4 +1,4 @@
-// S5 from feature level 2 on: a singleton that a caller waits for restarts ahead of the others.
+// S5: a singleton that a caller waits for restarts ahead of the others.
 
 #include "test/unit/cluster_world.hpp"
 
@@ -17,9 +17,8 @@ constexpr std::uint64_t most = 64;
 struct crowded_world : cluster_world {
   session_id dead;
 
-  explicit crowded_world(std::uint64_t level = asked_first_level,
-                         const singleton_spec& spec = job())
-      : cluster_world(1, false, level), dead(hosts.at("h1")) {
+  explicit crowded_world(const singleton_spec& spec = job())
+      : cluster_world(1), dead(hosts.at("h1")) {
     apply(reap{most});
     for (int i = 100; i < 200; ++i)
       use(std::to_string(i), spec);
@@ -53,17 +52,6 @@ TEST_CASE("S5: a resolve places a singleton of an ended host at once") {
   CHECK(w.use("199").grant == reply.grant);
   w.settle();
   CHECK(w.told_of<name_located>(w.caller).back().where.grant == reply.grant);
-}
-
-TEST_CASE("S5: below level 2 all singletons restart in the order of their names") {
-  crowded_world w{1};
-  w.kill();
-  CHECK(w.start_orders() == most);
-  CHECK(w.told_of<name_pending>(w.caller).empty());
-  CHECK(w.use("199").code == status::starting);
-  CHECK(w.host("199").empty());
-  const auto sync = w.reg.sync(w.caller, {}).value_or(effects_for{});
-  CHECK_FALSE(std::get<name_pending>(sync.effects.back()).ended_host.valid());
 }
 
 TEST_CASE("S5: restarts that nobody asked for keep few start orders open") {
@@ -108,14 +96,14 @@ TEST_CASE("S5: resolves can take the last singleton of an ended host") {
 
 TEST_CASE("S5: a resolve ahead of reap gets what the failure policy decides") {
   SUBCASE("start_on_demand starts for the caller alone") {
-    crowded_world w{asked_first_level, job(activation::on_demand)};
+    crowded_world w{job(activation::on_demand)};
     w.kill();
     CHECK(w.use("199", job(activation::on_demand)).code == status::starting);
     w.reap_all();
     CHECK(w.start_orders() == 1);
   }
   SUBCASE("no other host is left") {
-    crowded_world w{asked_first_level, job(activation::always)};
+    crowded_world w{job(activation::always)};
     w.kill("h2");
     w.kill();
     CHECK(w.use("199").code == status::no_host);

@@ -5,107 +5,15 @@
 
 #include "libpaxtor/base/random.hpp"
 #include "libpaxtor/registry/interface_codes.hpp"
-#include "test/unit/cluster_world.hpp"
 #include "test/unit/lessor_fixture.hpp"
+#include "test/unit/state_world.hpp"
 
 namespace registry_cells_test {
 
 using namespace paxtor;
 using namespace paxtor::registry;
 using namespace paxtor::registry::test;
-
-namespace {
-
-constexpr std::uint64_t noon = 1'800'000'000'000;
-
-cell_parts value_of(const std::string& bytes) {
-  return {{std::string{value_part}, blob{bytes}}};
-}
-
-/// Its hosts read the schema 1 of the type "job".
-struct state_world : cluster_world {
-  explicit state_world(int count, std::uint64_t level = 1) : cluster_world(0, false, level) {
-    for (int i = 1; i <= count; ++i)
-      add_reader("h" + std::to_string(i), 1);
-  }
-
-  void add_reader(const std::string& name, std::uint64_t schema, std::uint64_t capacity = 0) {
-    const auto node = nodes[name] = node_id{next_node++};
-    hosts[name] = ask(open_session{node,
-                                   1,
-                                   name,
-                                   {},
-                                   {"job", "task", schema_tag("job", schema)},
-                                   {},
-                                   capacity,
-                                   sha256(secret())})
-                    .opened;
-    reap_all();
-  }
-
-  /// The save that the singleton's present instance would make.
-  save by_host(const std::string& name, const std::string& value, std::uint64_t alarm_ms = 0) {
-    const auto now = report(name);
-    save cmd{from(session_id{now.session}), state_kind::singleton, key(name), token{now.token}};
-    cmd.parts = value_of(value);
-    cmd.schema = 1;
-    cmd.alarm_ms = alarm_ms;
-    return cmd;
-  }
-
-  static save by_holder(origin from, std::uint64_t actor, const std::string& value) {
-    save cmd{from, state_kind::lock, key("k"), {}, local_actor_id{actor}};
-    cmd.replace = true;
-    cmd.parts = value_of(value);
-    return cmd;
-  }
-
-  save by_operator(state_kind kind, const std::string& name, const std::string& value) {
-    save cmd{from(caller), kind, key(name), {}, {}, true};
-    cmd.replace = true;
-    cmd.parts = value_of(value);
-    if (kind == state_kind::singleton) {
-      cmd.type = "job";
-      cmd.schema = 1;
-    }
-    return cmd;
-  }
-
-  /// The singleton has saved an alarm, and has ended.
-  void put_to_sleep(const std::string& name, std::uint64_t alarm_ms) {
-    run(name);
-    REQUIRE(ask(by_host(name, "v", alarm_ms)).code == status::ok);
-    quit(name);
-    REQUIRE(state(name) == "absent");
-  }
-
-  status redefine(const std::string& name, const singleton_spec& spec) {
-    return ask(control{from(caller), key(name), control_action::redefine, {}, {}, spec}).code;
-  }
-
-  /// As a leader does it whose clock says `unix_ms`.
-  void tick(std::uint64_t unix_ms) {
-    if (reg.next_wake_ms() != 0 && reg.next_wake_ms() <= unix_ms)
-      apply(reap{reaped_at_first, unix_ms});
-    check_image();
-  }
-
-  [[nodiscard]] stored_state stored(const std::string& name,
-                                    state_kind kind = state_kind::singleton) const {
-    return query(query_state{kind, key(name)}).value_or(stored_state{});
-  }
-
-  [[nodiscard]] std::string value(const std::string& name,
-                                  state_kind kind = state_kind::singleton) const {
-    return stored(name, kind).parts["value"];
-  }
-
-  [[nodiscard]] start_singleton last_order(const std::string& name) const {
-    return told_of<start_singleton>(session_id{report(name).session}).back();
-  }
-};
-
-} // namespace
+using namespace paxtor::registry::test::saving;
 
 TEST_CASE("C1: only the present instance of a singleton can save") {
   state_world w{2};
@@ -235,7 +143,7 @@ TEST_CASE("C2: start orders carry a bounded amount of state, and name the rest")
   }
   w.settle();
   w.add_reader("h2", 1);
-  w.die("h1", killed);
+  w.apply(expire_session{w.hosts.at("h1"), w.reg.epoch()}); // The bound is for one entry.
   std::size_t carried = 0;
   const auto orders = w.told_of<start_singleton>(w.hosts.at("h2"));
   for (const auto& order : orders) {
@@ -243,10 +151,12 @@ TEST_CASE("C2: start orders carry a bounded amount of state, and name the rest")
     CHECK(order.state.parts.empty() == (order.bytes_to_fetch > size));
     carried += order.state.parts.size() * size;
   }
-  CHECK(orders.size() == count + 1);
   CHECK(orders.front().state.parts.empty());
   CHECK(carried <= max_cells_in_orders);
   CHECK(carried > max_cells_in_orders / 2);
+  CHECK(orders.back().state.parts.empty());
+  w.reap_all();
+  CHECK(w.told_of<start_singleton>(w.hosts.at("h2")).size() == count + 1);
 }
 
 TEST_CASE("C2: no host gets a schema that it cannot read") {
@@ -305,7 +215,7 @@ TEST_CASE("C2: reports show the keys that no host can run") {
 }
 
 TEST_CASE("C2: an unfinished import is counted as such, with a host of its type or without") {
-  state_world w{1, extended_cells_level};
+  state_world w{1};
   w.put_to_sleep("old", 0);
   auto cmd = w.by_operator(state_kind::singleton, "a", "v");
   cmd.schema = unfinished_import_schema;
@@ -345,9 +255,9 @@ TEST_CASE("C2: an erase takes the last save of the instance with it") {
 }
 
 TEST_CASE("R10: an erase leaves an always-on singleton on, unless it is stopped too") {
-  const auto after = [](std::initializer_list<control_action> orders, std::uint64_t level = 2,
+  const auto after = [](std::initializer_list<control_action> orders,
                         activation activate = activation::always, bool has_host = true) {
-    state_world w{1, level};
+    state_world w{1};
     w.run("a", job(activate));
     w.ask(w.by_host("a", "v"));
     if (!has_host)
@@ -364,11 +274,10 @@ TEST_CASE("R10: an erase leaves an always-on singleton on, unless it is stopped 
   CHECK(after({erase}) == "running");
   CHECK(after({erase, erase}) == "running");
   CHECK(after({restart, erase}) == "running");
-  CHECK(after({erase}, 2, activation::always, false) == "waiting");
+  CHECK(after({erase}, activation::always, false) == "waiting");
   CHECK(after({erase, stop}) == "absent");
   CHECK(after({stop, erase}) == "absent");
-  CHECK(after({erase}, 2, activation::usual) == "absent");
-  CHECK(after({erase}, 1) == "absent");
+  CHECK(after({erase}, activation::usual) == "absent");
 }
 
 TEST_CASE("C5: an alarm starts a singleton that sleeps, with its spec, and not early") {
@@ -434,22 +343,20 @@ TEST_CASE("C5: an alarm that is due waits for a host, and says so") {
 }
 
 TEST_CASE("C5: an alarm gets the room that a full host makes, and callers hear that it is full") {
-  for (const std::uint64_t level : {1U, 2U}) {
-    state_world w{0, level};
-    w.add_reader("h1", 1, 1);
-    w.put_to_sleep("a", noon);
-    w.run("b");
-    w.tick(noon);
-    resolve wanted{w.from(w.caller), key("c"), job()};
-    CHECK(w.ask(wanted).hosts_are_full);
-    CHECK(w.ask(wanted).hosts_are_full);
-    wanted.from = w.from(w.caller);
-    wanted.spec.type = "task";
-    CHECK_FALSE(w.ask(wanted).hosts_are_full);
-    w.quit("b");
-    w.reap_all();
-    CHECK(w.state("a") == (level == 2 ? "starting" : "waiting"));
-  }
+  state_world w{0};
+  w.add_reader("h1", 1, 1);
+  w.put_to_sleep("a", noon);
+  w.run("b");
+  w.tick(noon);
+  resolve wanted{w.from(w.caller), key("c"), job()};
+  CHECK(w.ask(wanted).hosts_are_full);
+  CHECK(w.ask(wanted).hosts_are_full);
+  wanted.from = w.from(w.caller);
+  wanted.spec.type = "task";
+  CHECK_FALSE(w.ask(wanted).hosts_are_full);
+  w.quit("b");
+  w.reap_all();
+  CHECK(w.state("a") == "starting");
 }
 
 TEST_CASE("C5: the alarm of a stopped singleton waits for a message") {
@@ -498,7 +405,7 @@ TEST_CASE("C5: a leader brings its time of day into the log only when an alarm i
   CHECK(leader.keeper.take_output().proposals.empty());
 }
 
-TEST_CASE("C6: receipts expire without a start from level 2 on, and nothing else goes with them") {
+TEST_CASE("C6: receipts expire without a start, and nothing else goes with them") {
   state_world w{1};
   const auto save_receipt = [&](const char* name, const char* value, std::uint64_t alarm_ms) {
     w.run(name);
@@ -512,10 +419,6 @@ TEST_CASE("C6: receipts expire without a start from level 2 on, and nothing else
   save_receipt("runs", "v", 0);
   w.quit("a");
   w.quit("erased");
-  CHECK(w.reg.next_wake_ms() == noon);
-  CHECK(w.reg.next_receipt_expiry_ms() == 0);
-
-  w.apply(set_level{2, w.reg.epoch()});
   machine restored;
   REQUIRE(restored.restore(w.reg.image()));
   CHECK(restored.next_wake_ms() == noon + 5);
@@ -565,33 +468,31 @@ TEST_CASE("C8: the time of the cluster is the median of its nodes' clocks") {
 }
 
 TEST_CASE("C10: a caller replaces a definition that runs nowhere, and its alarm follows") {
-  for (const std::uint64_t level : {1U, 2U}) {
-    for (const std::string state : {"absent", "starting", "backing_off", "running"}) {
-      CAPTURE(state);
-      state_world w{1, level};
-      w.put_to_sleep("a", noon);
-      if (state != "absent")
-        w.tick(noon);
-      if (state == "backing_off")
-        w.broken.insert("h1");
-      if (state != "starting")
-        w.settle();
-      REQUIRE(w.state("a") == state);
-      CHECK(w.query(query_states{}).states.at(0).problem.empty() == (state != "backing_off"));
-      w.broken.clear();
-      auto wanted = job();
-      wanted.args = blob{"new"};
-      w.use("a", wanted);
+  for (const std::string state : {"absent", "starting", "backing_off", "running"}) {
+    CAPTURE(state);
+    state_world w{1};
+    w.put_to_sleep("a", noon);
+    if (state != "absent")
+      w.tick(noon);
+    if (state == "backing_off")
+      w.broken.insert("h1");
+    if (state != "starting")
       w.settle();
-      const bool replaced = level == 2 && state != "running";
-      CHECK((w.last_order("a").spec == wanted) == (replaced || state == "absent"));
-      CHECK((w.stored("a").spec == encode(wanted)) == replaced);
-    }
+    REQUIRE(w.state("a") == state);
+    CHECK(w.query(query_states{}).states.at(0).problem.empty() == (state != "backing_off"));
+    w.broken.clear();
+    auto wanted = job();
+    wanted.args = blob{"new"};
+    w.use("a", wanted);
+    w.settle();
+    const bool replaced = state != "running";
+    CHECK((w.last_order("a").spec == wanted) == (replaced || state == "absent"));
+    CHECK((w.stored("a").spec == encode(wanted)) == replaced);
   }
 }
 
 TEST_CASE("C10: a definition stays for a caller that waits, only uses it, or asks the impossible") {
-  state_world w{1, 2};
+  state_world w{1};
   auto wanted = job(activation::always);
   wanted.args = blob{"new"};
   w.broken.insert("h1");
@@ -611,14 +512,12 @@ TEST_CASE("C10: a definition stays for a caller that waits, only uses it, or ask
 }
 
 TEST_CASE("C10: an operator starts a sleeping singleton with the definition of its program") {
-  for (const std::uint64_t level : {1U, 2U}) {
-    state_world w{1, level};
-    w.put_to_sleep("a", noon);
-    auto guess = job();
-    guess.provisional = true;
-    w.run("a", guess);
-    CHECK(w.last_order("a").spec == (level == 2 ? job() : guess));
-  }
+  state_world w{1};
+  w.put_to_sleep("a", noon);
+  auto guess = job();
+  guess.provisional = true;
+  w.run("a", guess);
+  CHECK(w.last_order("a").spec == job());
 }
 
 TEST_CASE("C7: at the quota only growth is refused, and locks go on") {
@@ -705,7 +604,7 @@ TEST_CASE("cells keep their values, invariants and image under random events") {
       else if (event == 5 && !w.hosts.contains(node))
         w.add_reader(node, 1);
       else if (event == 5)
-        w.die(node, random.chance(70) ? aborted : killed);
+        w.die(node, aborted, random.chance(70) ? culprit_hash_of(key(name).text()) : 0);
       else if (event == 6)
         w.order(static_cast<control_action>(random.below(4)), name, node);
       else if (event == 7 && placed)
@@ -736,24 +635,21 @@ TEST_CASE("cells keep their values, invariants and image under random events") {
 }
 
 TEST_CASE("C7: near the quota new keys are refused first, so that work under way can finish") {
-  for (const std::uint64_t level : {1, 2}) {
-    state_world cluster{1, level};
-    cluster.ask(set_quota{cluster.from(cluster.caller), 20'000});
-    cluster.run("old");
-    cluster.run("new");
-    // With its key, type and part, it counts 18,597 bytes. The second one would count 404.
-    REQUIRE(cluster.ask(cluster.by_host("old", std::string(18'200, 'v'))).code == status::ok);
-    CHECK(cluster.ask(cluster.by_host("new", "1234567")).code
-          == (level == 2 ? status::full : status::ok));
-    CHECK(cluster.ask(cluster.by_host("new", "123456")).code == status::ok);
-    CHECK(cluster.ask(cluster.by_operator(state_kind::lock, "k", "v")).code == status::ok);
-    CHECK(cluster.ask(cluster.by_host("old", std::string(18'800, 'v'))).code == status::ok);
-    CHECK(cluster.ask(cluster.by_host("old", std::string(18'900, 'v'))).code == status::full);
-  }
+  state_world cluster{1};
+  cluster.ask(set_quota{cluster.from(cluster.caller), 20'000});
+  cluster.run("old");
+  cluster.run("new");
+  // With its key, type and part, it counts 18,597 bytes. The second one would count 404.
+  REQUIRE(cluster.ask(cluster.by_host("old", std::string(18'200, 'v'))).code == status::ok);
+  CHECK(cluster.ask(cluster.by_host("new", "1234567")).code == status::full);
+  CHECK(cluster.ask(cluster.by_host("new", "123456")).code == status::ok);
+  CHECK(cluster.ask(cluster.by_operator(state_kind::lock, "k", "v")).code == status::ok);
+  CHECK(cluster.ask(cluster.by_host("old", std::string(18'800, 'v'))).code == status::ok);
+  CHECK(cluster.ask(cluster.by_host("old", std::string(18'900, 'v'))).code == status::full);
 }
 
 TEST_CASE("D5: a disk that runs low refuses new keys, and then all growth") {
-  state_world cluster{1, 2};
+  state_world cluster{1};
   cluster.run("old");
   cluster.run("new");
   REQUIRE(cluster.ask(cluster.by_host("old", "12")).code == status::ok);
@@ -772,16 +668,10 @@ TEST_CASE("D5: a disk that runs low refuses new keys, and then all growth") {
   CHECK(with(disk_room::none, cluster.by_host("old", "")).code == status::ok);
   CHECK(cluster.query(query_counts{}).states == 0);
   CHECK(with(disk_room{3}, cluster.by_host("old", "")).code == status::invalid);
-
-  // A voter of 0.2.0 does not know the field.
-  state_world older{1, 1};
-  auto cmd = older.by_operator(state_kind::lock, "k", "v");
-  cmd.room = disk_room::none;
-  CHECK(older.ask(cmd).code == status::ok);
 }
 
 TEST_CASE("C20: callers wait while a key is held, and it stays always on") {
-  state_world w{2, hold_level};
+  state_world w{2};
   w.run("a", job(activation::always));
   w.order(control_action::hold, "a");
   w.check_image();
@@ -810,7 +700,7 @@ TEST_CASE("C20: callers wait while a key is held, and it stays always on") {
 }
 
 TEST_CASE("C20: the alarm of a sleeper waits for the end of a hold") {
-  state_world w{1, hold_level};
+  state_world w{1};
   w.put_to_sleep("a", noon);
   w.order(control_action::hold, "a");
   w.tick(noon);
@@ -822,7 +712,7 @@ TEST_CASE("C20: the alarm of a sleeper waits for the end of a hold") {
 }
 
 TEST_CASE("C20: a state that is imported as stopped stays so after the hold") {
-  state_world w{1, hold_level};
+  state_world w{1};
   w.put_to_sleep("a", noon);
   w.order(control_action::hold, "a");
   auto import = w.by_operator(state_kind::singleton, "a", "mended");
@@ -834,9 +724,8 @@ TEST_CASE("C20: a state that is imported as stopped stays so after the hold") {
 
 TEST_CASE("C20: a hold takes back no stop, and turns nothing off") {
   using enum control_action;
-  const auto after = [](const std::vector<control_action>& orders,
-                        std::uint64_t level = hold_level) {
-    state_world w{1, level};
+  const auto after = [](const std::vector<control_action>& orders) {
+    state_world w{1};
     w.run("a", job(activation::always));
     for (const auto action : orders)
       w.order(action, "a");
@@ -846,7 +735,6 @@ TEST_CASE("C20: a hold takes back no stop, and turns nothing off") {
     return w.state("a");
   };
   CHECK(after({hold}) == "backing_off");
-  CHECK(after({hold}, hold_level - 1) == "running");
   CHECK(after({stop, hold, release}) == "absent");
   CHECK(after({hold, stop, release}) == "absent");
   CHECK(after({hold, release}) == "running");
@@ -854,7 +742,7 @@ TEST_CASE("C20: a hold takes back no stop, and turns nothing off") {
 }
 
 TEST_CASE("C20: an erase with a version takes nothing that its operator has not read") {
-  state_world w{1, hold_level};
+  state_world w{1};
   const auto erase = [&w](std::uint64_t version) {
     return w.ask(control{w.from(w.caller), key("a"), control_action::erase, {}, version}).code;
   };
@@ -868,7 +756,7 @@ TEST_CASE("C20: an erase with a version takes nothing that its operator has not 
 }
 
 TEST_CASE("C20: one order redefines a singleton that runs, and one that sleeps") {
-  state_world w{1, hold_level};
+  state_world w{1};
   auto wanted = job();
   wanted.args = blob{"new"};
   const auto redefine = [&](const char* name) { return w.redefine(name, wanted); };
@@ -892,7 +780,7 @@ TEST_CASE("C20: one order redefines a singleton that runs, and one that sleeps")
 }
 
 TEST_CASE("C20: a caller of a held key waits for a token whose end it has not heard of") {
-  state_world w{1, hold_level};
+  state_world w{1};
   w.run("a");
   w.order(control_action::hold, "a");
   w.settle();
@@ -901,7 +789,7 @@ TEST_CASE("C20: a caller of a held key waits for a token whose end it has not he
 }
 
 TEST_CASE("C20: a hold that waits for the end of the instance survives a snapshot") {
-  state_world w{1, hold_level};
+  state_world w{1};
   w.run("a");
   w.ask(w.by_host("a", "kept"));
   w.order(control_action::hold, "a");
@@ -915,14 +803,13 @@ TEST_CASE("C20: a hold and its release end no quarantine") {
   state_world w{3};
   w.run("a");
   w.quarantine("a");
-  w.apply(set_level{hold_level, w.reg.epoch()});
   CHECK(w.order(control_action::hold, "a").code == status::ok);
   CHECK(w.order(control_action::release, "a").code == status::ok);
   CHECK(w.state("a") == "quarantined");
 }
 
 TEST_CASE("C20: an unknown key is held only with a type, and takes no state of another") {
-  state_world w{1, hold_level};
+  state_world w{1};
   CHECK(w.order(control_action::hold, "a").code == status::ok);
   CHECK(w.state("a") == "absent");
   w.ask(control{w.from(w.caller), key("a"), control_action::hold, {}, {}, job()});
@@ -933,7 +820,7 @@ TEST_CASE("C20: an unknown key is held only with a type, and takes no state of a
 }
 
 TEST_CASE("C20: a new definition keeps the interface, and turns nothing on") {
-  state_world w{1, hold_level};
+  state_world w{1};
   auto typed = job();
   typed.interface = interface_codes({"get"});
   w.run("a", typed);
@@ -953,7 +840,7 @@ TEST_CASE("C20: a new definition keeps the interface, and turns nothing on") {
 }
 
 TEST_CASE("C20: a singleton that could not start tries its new definition at once") {
-  state_world w{1, hold_level};
+  state_world w{1};
   auto old = job(activation::always);
   SUBCASE("its start has failed") {
     w.broken = {"h1"};
@@ -972,7 +859,7 @@ TEST_CASE("C20: a singleton that could not start tries its new definition at onc
 }
 
 TEST_CASE("C20: a new definition does not end a hold") {
-  state_world w{1, hold_level};
+  state_world w{1};
   w.run("a", job(activation::always));
   w.order(control_action::hold, "a");
   w.settle();
@@ -983,7 +870,7 @@ TEST_CASE("C20: a new definition does not end a hold") {
 }
 
 TEST_CASE("at the limit in bytes, no order, caller or alarm adds to the definitions") {
-  state_world w{1, hold_level};
+  state_world w{1};
   w.put_to_sleep("sleeps", noon);
   // Without the fixture's audit after each command.
   const auto code_of = [&w](const command& what) {
@@ -1007,7 +894,7 @@ TEST_CASE("at the limit in bytes, no order, caller or alarm adds to the definiti
 
 TEST_CASE("C20: a restart of a held key starts it without a caller, and a release does not") {
   for (const auto action : {control_action::restart, control_action::release}) {
-    state_world w{1, hold_level};
+    state_world w{1};
     w.run("a");
     w.order(control_action::hold, "a");
     w.settle();
@@ -1017,7 +904,7 @@ TEST_CASE("C20: a restart of a held key starts it without a caller, and a releas
 }
 
 TEST_CASE("C20: a new definition ends an instance only if the next one has room") {
-  state_world w{0, hold_level};
+  state_world w{0};
   auto on_disk = job();
   on_disk.labels["disk"] = "ssd";
   w.hosts["ssd"] =

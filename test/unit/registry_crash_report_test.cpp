@@ -1,4 +1,4 @@
-// R9 from feature level 2 on: only a crash report counts against a singleton.
+// R9: only a crash report counts against a singleton.
 
 #include "test/unit/cluster_world.hpp"
 
@@ -11,8 +11,7 @@ using namespace paxtor::registry::test;
 namespace {
 
 struct crash_world : cluster_world {
-  explicit crash_world(int count, bool voters = false, std::uint64_t level = crash_report_level)
-      : cluster_world(count, voters, level) {}
+  using cluster_world::cluster_world;
 
   status report_crash(const std::string& name) {
     const auto now = report(name);
@@ -20,19 +19,6 @@ struct crash_world : cluster_world {
       ask(singleton_crashed{from(hosts.at(now.node)), key(name), token{now.token}}).code;
     check_image();
     return code;
-  }
-
-  /// Only the guardian names the singleton.
-  void crash(const std::string& name) {
-    const auto node = host(name);
-    hosts.erase(node);
-    apply(certify_end{nodes.at(node),
-                      {},
-                      end_reason::process_died,
-                      secret(),
-                      aborted,
-                      culprit_hash_of(key(name).text())});
-    settle();
   }
 
   /// As `pass`, in long steps.
@@ -61,33 +47,30 @@ TEST_CASE("R9: two reported crashes quarantine an old singleton, and none of its
   CHECK(w.query(query_counts{}).quarantined == 1);
 }
 
-TEST_CASE("R9: from level 3 on, neither a stop nor an erase ends a quarantine") {
-  for (const auto action : {control_action::stop, control_action::erase})
-    for (const auto level : {crash_report_level, lasting_quarantine_level}) {
-      crash_world w{4, false, level};
-      w.run("poison", job(activation::always));
-      w.crash("poison");
-      w.crash("poison");
-      w.order(action, "poison");
-      w.check_image();
-      CHECK((w.state("poison") == "quarantined") == (level == lasting_quarantine_level));
-      if (level != lasting_quarantine_level)
-        continue;
-      CHECK(w.use("poison").code == status::quarantined);
-      w.pass(first_quarantine_ms + 500);
-      w.settle();
-      // Only a stop turns it off.
-      CHECK(w.state("poison") == (action == control_action::stop ? "absent" : "running"));
-      w.use("poison");
-      w.settle();
-      w.crash("poison");
-      CHECK(w.state("poison") == "quarantined");
-    }
+TEST_CASE("R9: neither a stop nor an erase ends a quarantine") {
+  for (const auto action : {control_action::stop, control_action::erase}) {
+    crash_world w{4};
+    w.run("poison", job(activation::always));
+    w.crash("poison");
+    w.crash("poison");
+    w.order(action, "poison");
+    w.check_image();
+    CHECK(w.state("poison") == "quarantined");
+    CHECK(w.use("poison").code == status::quarantined);
+    w.pass(first_quarantine_ms + 500);
+    w.settle();
+    // Only a stop turns it off.
+    CHECK(w.state("poison") == (action == control_action::stop ? "absent" : "running"));
+    w.use("poison");
+    w.settle();
+    w.crash("poison");
+    CHECK(w.state("poison") == "quarantined");
+  }
 }
 
 TEST_CASE("R9: the alarm of a singleton that was stopped in quarantine waits until it is used") {
   for (const auto activate : {activation::usual, activation::always}) {
-    crash_world w{0, false, lasting_quarantine_level};
+    crash_world w{0};
     for (const std::string name : {"h1", "h2", "h3"}) {
       const std::vector<std::string> types{"job", schema_tag("job", 1)};
       const auto node = w.nodes[name] = node_id{w.next_node++};
@@ -202,25 +185,6 @@ TEST_CASE("R9: a reported crash of a voter spares the next voter, and doubles a 
   w.pass(first_quarantine_ms);
   w.crash("a");
   CHECK(w.report("a").retry_in == std::chrono::milliseconds{2 * first_quarantine_ms});
-}
-
-TEST_CASE("R9: level 1 ignores crash reports, and level 2 forgets its guesses") {
-  crash_world named{4, false, 1};
-  crash_world plain{4, false, 1};
-  for (auto* w : {&named, &plain}) {
-    w->run("a");
-    w->pass(probation_ms);
-  }
-  for (int i = 0; i < 2; ++i) {
-    named.crash("a");
-    plain.die(plain.host("a"), aborted);
-    plain.settle();
-    CHECK(named.reg.image().view() == plain.reg.image().view());
-  }
-  CHECK(named.report_crash("a") == status::invalid);
-  named.apply(set_level{crash_report_level, named.reg.epoch(), false, ttl_ms});
-  named.crash("a");
-  CHECK(named.state("a") == "running");
 }
 
 } // namespace registry_crash_report_test

@@ -136,9 +136,9 @@ TEST_CASE("a large drain goes in slices, and says that something stays only when
   const auto client = w.join("client");
   for (int i = 0; i < 7; ++i)
     w.run(client, "n" + std::to_string(i));
-  const auto go_on = [&] {
+  const auto go_on = [&](int most_entries = 4) {
     for (int entries = 0; w.reg.has_to_reap(); ++entries) {
-      REQUIRE(entries < 4);
+      REQUIRE(entries < most_entries);
       REQUIRE(w.reg.restore(w.reg.image()));
       w.apply(reap{2});
       CHECK(w.orders<hand_over>().size() <= 2);
@@ -161,7 +161,7 @@ TEST_CASE("a large drain goes in slices, and says that something stays only when
   }
   SUBCASE("its node ends") {
     w.apply(close_session{a, end_reason::left, {}});
-    go_on();
+    go_on(6); // S5: with so small a bound, each entry gives one start order.
     CHECK(w.member("b")->singletons == 7);
   }
 }

@@ -182,7 +182,8 @@ TEST_CASE("the time goes on when clocks of leaders differ, and a wrong one does 
   const auto a = w.join("a");
   std::uint64_t actor = 0;
   const auto now = [&] {
-    w.lock(a, ++actor, {"k" + std::to_string(actor)});
+    ++actor;
+    w.lock(a, actor, {"k" + std::to_string(actor)});
     return w.last.told.at(0).what.at;
   };
   w.reg.time_is(noon);

@@ -45,7 +45,7 @@ struct world {
   std::map<session_id, index> seen;
 
   /// A new cluster at this level that grants, in epoch 1. With 0, a registry without any entry.
-  explicit world(std::uint64_t level = 0) {
+  explicit world(std::uint64_t level = newest_level) {
     if (level == 0)
       return;
     begin_epoch(1);

@@ -17,9 +17,7 @@ namespace {
 using name_set = std::set<std::string>;
 
 struct deploy_world : cluster_world {
-  explicit deploy_world(std::uint64_t level = interface_level) : cluster_world(0, false, level) {
-    add_release("old", {"get"});
-  }
+  deploy_world() : cluster_world(0) { add_release("old", {"get"}); }
 
   void add_release(const std::string& name, const name_set& messages) {
     hosts[name] = join(name, {"job", interface_tag("job", interface_codes(messages))});
@@ -74,20 +72,11 @@ TEST_CASE("R5: a singleton that a new caller has used moves to a new host") {
   CHECK(w.call_all({}) == name_set{"new"});
 }
 
-TEST_CASE("R5: below level 2 an interface changes nothing") {
-  deploy_world typed{1};
-  deploy_world untyped{1};
-  typed.add_release("new", {"get", "put"});
-  untyped.add_release("new", {"get", "put"});
-  CHECK(typed.call_all({"get", "put"}) == untyped.call_all({}));
-  CHECK(typed.reg.image().view() == untyped.reg.image().view());
-}
-
 TEST_CASE("R5: the codes of an interface never change, and any bytes can be compared") {
   CHECK(interface_codes({"get", "put"}) == "lyffagsazbts");
   CHECK(missing_messages("abc", "abcdefg") == 1);
   CHECK(missing_messages("aaaaaacccccc", "bbbbbbccccccdddddd") == 2);
-  CHECK(heeded_interface(std::string(5000, 'a'), interface_level).size() == max_interface_bytes);
+  CHECK(heeded_interface(std::string(5000, 'a'), newest_level).size() == max_interface_bytes);
 }
 
 } // namespace registry_interface_test

@@ -13,19 +13,13 @@ using paxtor::registry::test::world;
 namespace {
 
 struct erasing_world : world {
-  erasing_world() {
-    begin_epoch(1);
-    apply(set_level{1, ballot{1, voter_id{1}}});
-    node = join("a");
-  }
-
   bool erased(const erase_entry& cmd) {
     const auto reply = reply_of(cmd, ask(cmd));
     REQUIRE(reply);
     return std::get<erase_report>(*reply).erased;
   }
 
-  session_id node;
+  session_id node = join("a");
 };
 
 } // namespace
@@ -72,10 +66,14 @@ TEST_CASE("a repeated put is answered from state") {
   auto mine = put{w.from(a), "b", key("x"), "1", 4};
   w.ask(mine);
   CHECK(w.ask(mine).value == "1");
+  const put lost{w.open_from(a, 2), "b", key("x"), "2", {}};
+  CHECK(w.ask(lost).value == "1");
   owner_exited end{w.from(a), a, local_actor_id{4}, ""};
   end.from.done_below = mine.from.number;
   w.ask(end);
-  CHECK(w.ask(mine).code == status::not_owner);
+  // R1: the window remembers the put that has won. The value that the other one got is gone.
+  CHECK(w.ask(mine).value == "1");
+  CHECK(w.ask(lost).code == status::not_owner);
   CHECK(w.query(query_counts{}).entries == 0);
 }
 
@@ -133,14 +131,6 @@ TEST_CASE("an erased entry no longer belongs to its owner") {
   w.ask(put{w.from(w.node), "b", key("x"), "2", {}});
   w.exit(w.node, 4);
   CHECK(w.query(query_get{"b", key("x")})->value == "2");
-}
-
-TEST_CASE("nothing is erased below level 1") {
-  world w;
-  const auto a = w.join("a");
-  w.ask(put{w.from(a), "b", key("x"), "1", {}});
-  CHECK(w.ask(erase_entry{w.from(a), "b", key("x")}).code == status::invalid);
-  CHECK(w.query(query_get{"b", key("x")}));
 }
 
 TEST_CASE("buckets are listed in pages, with their sizes") {

@@ -12,7 +12,7 @@ namespace {
 
 /// Has a singleton in each state that outlasts an entry, and under each order.
 struct every_state : cluster_world {
-  every_state() : cluster_world(3) {
+  explicit every_state(std::uint64_t level = newest_level) : cluster_world(3, false, level) {
     add_unhosted();
     for (const auto* name : {"home", "away", "drained", "lost"})
       add_host(name);
@@ -51,7 +51,7 @@ struct every_state : cluster_world {
     run("quarantined");
     quarantine("quarantined");
     run("dormant", job(activation::on_demand));
-    die(host("dormant"), aborted);
+    crash("dormant");
     auto unknown = job(activation::always);
     unknown.type = "unknown";
     use("waiting", unknown);
@@ -67,7 +67,7 @@ struct every_state : cluster_world {
 
 } // namespace
 
-TEST_CASE("every state of a singleton has the bytes of release 0.2.0, and comes back from them") {
+TEST_CASE("every state of a singleton comes back from the image") {
   const every_state w;
   const std::map<std::string, std::string> states{
     {"retried", "starting"},        {"arriving", "starting"}, {"erased while starting", "stopping"},
@@ -80,6 +80,11 @@ TEST_CASE("every state of a singleton has the bytes of release 0.2.0, and comes 
     CHECK(w.state(expected.first) == expected.second);
   }
   CHECK(w.host("stopped without host").empty());
+  w.check_image();
+}
+
+TEST_CASE("at level 1, every state of a singleton has the bytes of release 0.2.0") {
+  const every_state w{1};
   // The registry of 020fd0a6 makes this image of the same commands.
   CHECK(to_hex(sha256(w.reg.image().view()))
         == "175078954a115138d4468a9416565e5610592ec370cb1dad2fc105e37b3a3f64");

@@ -1,4 +1,3 @@
-#include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/registry/sessions.hpp"
 #include "libpaxtor/registry/singletons/names.hpp"
 #include "libpaxtor/registry/singletons/placement.hpp"
@@ -184,50 +183,6 @@ TEST_CASE("the end of a host places its singletons again in the same entry") {
   CHECK(none.code == status::no_host);
   w.ask(close_session{client, end_reason::left, ""});
   CHECK(w.reg.nothing_left());
-}
-
-TEST_CASE("R5: a singleton whose start ends its node is not started on one node after the other") {
-  names_world w;
-  const auto client = w.join("client");
-  const std::string secret = "the secret of a node";
-  std::map<session_id, node_id> hosts;
-  for (std::uint64_t node = 7; node < 10; ++node) {
-    open_session what;
-    what.node = node_id{node};
-    what.name = "n" + std::to_string(node);
-    what.types = {"counter"};
-    what.seal = sha256(secret);
-    hosts[w.ask(what).opened] = what.node;
-  }
-  // As a guardian has it.
-  const auto die = [&](session_id who) {
-    w.apply(certify_end{hosts.at(who), {}, end_reason::process_died, secret, ""});
-  };
-  w.resolve(client, "apple");
-  const auto first = w.order().first;
-  die(first);
-  const auto second = w.order().first;
-  CHECK(second != first);
-  SUBCASE("it is given up, until somebody asks again") {
-    die(second);
-    const auto gone = w.told_of<name_gone>(client);
-    REQUIRE(gone.size() == 1);
-    CHECK(gone[0].failed);
-    CHECK(gone[0].reason.find("died before it had started") != std::string::npos);
-    CHECK(w.resolve(client, "apple").code == status::starting);
-    CHECK(hosts.contains(w.order().first));
-  }
-  SUBCASE("one that was only silent may have been dead before") {
-    w.begin_epoch(3);
-    w.apply(expire_session{second, ballot{3, voter_id{1}}});
-    CHECK(w.order().first != second);
-  }
-  SUBCASE("one that had started counts anew") {
-    w.report(w.order(), 5);
-    die(second);
-    CHECK(w.order().first != second);
-    CHECK(w.told_of<name_gone>(client).empty());
-  }
 }
 
 TEST_CASE("one that has ended is forgotten, whatever its policy: its host would start it again") {

@@ -38,10 +38,16 @@ struct node {
 
 class harness {
 public:
-  explicit harness(std::uint64_t seed) : random_(seed) {
+  /// With `at_level_0`, the history begins in a cluster of 0.1.0.
+  explicit harness(std::uint64_t seed, bool at_level_0 = false) : random_(seed) {
     begin_epoch();
-    if (seed % 2 == 0)
-      apply(set_level{1, epoch_});
+    if (!at_level_0) {
+      raise_level();
+      at_ = registry::test::first_token;
+      outcome out;
+      one_.begin_granting(at_, out);
+      two_.begin_granting(at_, out);
+    }
     // S5: most ends take several entries in some histories, and none does in others.
     if (seed % 3 != 0)
       apply(reap{seed % 3});
@@ -49,6 +55,11 @@ public:
       nodes_[i].node_number = 100 + i;
       open(nodes_[i]);
     }
+  }
+
+  void raise_level() {
+    apply(set_level{newest_level, epoch_, false, registry::test::ttl_ms});
+    REQUIRE(one_.standing().level == newest_level);
   }
 
   void run(int steps) {
@@ -70,6 +81,7 @@ public:
     while (one_.has_to_reap())
       apply(reap{1});
     CHECK(one_.nothing_left());
+    CHECK_FALSE(tokens_.empty()); // Some lock was granted.
   }
 
 private:
@@ -366,6 +378,17 @@ TEST_CASE("random histories keep the promise, agree between replicas and leave n
     CAPTURE(seed);
     harness h{seed};
     h.run(1500);
+    h.finish();
+  }
+}
+
+TEST_CASE("random histories do the same across a raise from level 0") {
+  for (std::uint64_t seed = 1; seed <= 6; ++seed) {
+    CAPTURE(seed);
+    harness h{seed, true};
+    h.run(750);
+    h.raise_level();
+    h.run(750);
     h.finish();
   }
 }

@@ -17,7 +17,7 @@ std::string name(std::uint64_t i) {
   return "k" + std::to_string(i);
 }
 
-/// A world where one entry frees three locks or waits at most.
+/// A world where one entry frees three locks or waits at most, and restarts one singleton.
 struct small_steps : world {
   small_steps() {
     apply(reap{3});
@@ -243,30 +243,33 @@ TEST_CASE("S5: the singletons of a large host live nowhere from its end on, and 
   const singleton_spec spec{"t", {}, {}, {}, {}};
   w.ask(close_session{host, end_reason::left, ""});
   const auto end = w.at.value;
-  CHECK(w.told_of<start_singleton>(heir).size() == 3);
+  CHECK(w.told_of<start_singleton>(heir).size() == 1);
   // n8 is among the last: to everybody it is as one that is being started.
   auto name = w.query(query_name{key("n8")});
   CHECK(name->state == singleton_state::starting);
   CHECK(name->node.empty());
   CHECK(name->session == 0);
   CHECK(w.query(query_why{key("n8")}).singleton == name);
+  // A resolve takes it out of turn.
   CHECK(w.ask(resolve{w.from(w.a), key("n8"), spec}).code == status::starting);
   CHECK(w.ask(resolve{w.from(w.a), key("n8"), {"u", {}, {}, {}, {}}}).code
         == status::type_mismatch);
   const auto synced = w.reg.sync(w.b, paxtor::index{0});
   REQUIRE(synced);
   CHECK(registry::test::only_pending(*synced) == 8);
-  CHECK(w.query(query_members{}).members.back().singletons == 3);
+  CHECK(w.query(query_members{}).members.back().singletons == 2);
   // Whoever was their host has no say any more.
   CHECK(w.ask(close_session{host, end_reason::left, ""}).code == status::no_session);
-  CHECK(w.reap_all() == 2);
+  CHECK(w.reap_all() == 6);
   const auto orders = w.told_of<start_singleton>(heir);
   REQUIRE(orders.size() == 8);
-  CHECK(orders.back().name == key("n8"));
+  CHECK(orders[1].name == key("n8"));
+  CHECK(orders.back().name == key("n7"));
   CHECK(w.query(query_name{key("n8")})->node == "heir");
   // Its end is told as theirs, whichever entry placed them.
-  CHECK(w.query(query_name{key("n8")})->taken_from->index == end);
-  w.ask(started{w.from(heir), key("n8"), orders.back().grant, local_actor_id{1}});
+  for (const char* placed : {"n7", "n8"})
+    CHECK(w.query(query_name{key(placed)})->taken_from->index == end);
+  w.ask(started{w.from(heir), key("n8"), orders[1].grant, local_actor_id{1}});
   CHECK(w.told_of<name_located>(w.a).size() == 1);
   for (auto id : {w.a, w.b, heir})
     w.ask(close_session{id, end_reason::left, ""});
@@ -293,8 +296,8 @@ TEST_CASE("S5: a singleton that moved keeps its room when its host ends before i
   REQUIRE(w.ask(drain{w.from(w.b), "host", true}).code == status::ok);
   w.reap_all(); // The drain takes two entries.
   w.ask(close_session{host, end_reason::left, ""});
-  // Full, though only three have arrived.
-  CHECK(w.told_of<start_singleton>(next).size() == 3);
+  // Full, though only one has arrived.
+  CHECK(w.told_of<start_singleton>(next).size() == 1);
   CHECK(w.ask(resolve{w.from(w.b), key("other"), {"t", {}, {}, {}, {}}}).code == status::no_host);
   SUBCASE("it arrives") {
     w.reap_all();

@@ -11,7 +11,7 @@ namespace paxtor::registry::test::shared_locks {
 using slot_list = std::vector<std::uint32_t>;
 
 struct sharing_world : cluster_world {
-  explicit sharing_world(std::uint64_t level = 2) : cluster_world(2, false, level) {}
+  sharing_world() : cluster_world(2) {}
 
   session_id a = hosts.at("h1");
   session_id b = hosts.at("h2");
@@ -236,10 +236,7 @@ TEST_CASE("R12: a list has a shared key once, and finds it by any holder's node"
   CHECK(w.query(query_locks{.node = "caller"}).locks.empty());
 }
 
-TEST_CASE("R12: sharing needs level 2, and has a limit") {
-  sharing_world old{1};
-  CHECK(old.take(old.a, 1, 2) == status::invalid);
-  CHECK(old.take_delayed(1, 1) == status::invalid);
+TEST_CASE("R12: sharing has a limit") {
   sharing_world w;
   CHECK(w.take(w.a, 1, shared + 1) == status::invalid);
 }

@@ -11,44 +11,6 @@ using namespace paxtor;
 using namespace paxtor::registry;
 using namespace paxtor::registry::test;
 
-TEST_CASE("R9: a singleton that ends its process soon after its start costs two hosts") {
-  for (const std::uint64_t delay : {std::uint64_t{0}, probation_ms - 500}) {
-    for (const char* how : {aborted, unknown_end, "exited with status 1",
-                            "killed by signal 9 (SIGKILL), perhaps out of memory"}) {
-      cluster_world w{5};
-      w.run("poison");
-      for (int i = 0; i < 2; ++i) {
-        CHECK(w.state("poison") == "running");
-        w.pass(delay);
-        w.die(w.host("poison"), how);
-        w.settle();
-      }
-      CHECK(w.state("poison") == "quarantined");
-      CHECK(w.told_of<name_gone>(w.caller).back().failed);
-      const auto refused = w.use("poison");
-      CHECK(refused.code == status::quarantined);
-      CHECK(refused.detail.find(how) != std::string::npos);
-      CHECK(w.query(query_counts{}).quarantined == 1);
-      CHECK(w.query(query_counts{}).quarantined_key == R"("poison")");
-    }
-  }
-}
-
-TEST_CASE("R9: a host that is killed, or dies after the probation, blames no singleton") {
-  cluster_world w{7};
-  w.run("a");
-  for (const char* how : {killed, "exited with status 70", "killed by signal 15 (SIGTERM)"}) {
-    w.die(w.host("a"), how);
-    w.settle();
-  }
-  for (int i = 0; i < 3; ++i) {
-    w.pass(probation_ms);
-    w.die(w.host("a"), aborted);
-    w.settle();
-  }
-  CHECK(w.state("a") == "running");
-}
-
 TEST_CASE("R9: the neighbours of a crashing singleton run on") {
   for (int neighbours = 1; neighbours < 200; neighbours += 1 + neighbours / 2) {
     cluster_world w{4};
@@ -73,102 +35,34 @@ TEST_CASE("R9: a quarantine ends by itself, and doubles with each further death"
   CHECK(w.query(query_names{}).names.empty());
   CHECK(w.query(query_counts{}).names == 0);
   w.run("poison");
-  w.die(w.host("poison"), aborted);
+  w.crash("poison");
   CHECK(w.report("poison").retry_in == std::chrono::milliseconds{2 * first_quarantine_ms});
-  w.pass(2 * first_quarantine_ms + dormant_ms);
+  w.pass(crash_memory_ms);
   CHECK_FALSE(w.reg.needs_clock()); // R6: nothing is kept, so its next death is a first one.
   w.run("poison");
-  w.die(w.host("poison"), aborted);
-  CHECK(w.state("poison") == "absent");
-}
-
-TEST_CASE("R9: the only host is not ended again and again") {
-  cluster_world w{1};
-  w.run("poison");
-  w.die("h1", aborted);
-  CHECK(w.use("poison").code == status::no_host);
-  w.add_host("h1");
-  w.run("poison");
-  w.die("h1", aborted);
-  CHECK(w.state("poison") == "quarantined");
-}
-
-TEST_CASE("R9: a singleton that has crashed one voter is not started on the next") {
-  cluster_world w{3, true};
-  w.run("ok");
-  w.die(w.host("ok"), unknown_end);
-  w.settle();
-  CHECK(w.state("ok") == "running");
-  w.run("poison");
-  w.die(w.host("poison"), aborted);
-  CHECK(w.state("poison") == "quarantined");
+  w.add_host("h5");
+  w.crash("poison");
+  CHECK(w.state("poison") == "running");
 }
 
 TEST_CASE("R9: a singleton that has crashed one client node is started on a voter") {
   cluster_world w{1};
   w.run("a");
   w.add_host("voter", true);
-  w.die("h1", aborted);
-  w.settle();
+  w.crash("a");
   CHECK(w.state("a") == "running");
 }
 
-TEST_CASE("R9: silence counts as a death until the node comes back") {
-  cluster_world w{4};
-  w.run("a", job(activation::always));
-  std::string silent;
-  for (int i = 0; i < 2; ++i) {
-    w.pass(probation_ms + ttl_ms - 500);
-    w.expire(silent = w.host("a"));
-    w.settle();
-  }
-  CHECK(w.state("a") == "quarantined");
-  w.add_host(silent, false, 2);
-  w.settle();
-  CHECK(w.state("a") == "running");
-}
-
-TEST_CASE("R9: silence counts against a few singletons only") {
-  cluster_world w{1};
-  for (int i = 0; i < 100; ++i)
-    w.run("n" + std::to_string(i));
-  for (const char* next : {"h2", "h3"}) {
-    const auto former = w.hosts.begin()->first;
-    w.add_host(next);
-    w.expire(former);
-    w.settle();
-  }
-  CHECK(w.query(query_counts{}).quarantined == 16);
-  CHECK(w.state("n99") == "quarantined");
-  CHECK(w.state("n0") == "running");
-}
-
-TEST_CASE("R9: hosts that die together do not put their singletons into quarantine") {
+TEST_CASE("R9: a crash is forgotten when the name is used for another type") {
   cluster_world w{4};
   w.run("a");
-  w.pass(probation_ms + ttl_ms);
-  SUBCASE("in silence") {
-    for (int i = 0; i < 3; ++i) {
-      w.expire(w.host("a"));
-      w.pass(1000);
-    }
-  }
-  SUBCASE("with certificates") {
-    for (int i = 0; i < 3; ++i)
-      w.die(w.host("a"), unknown_end);
-  }
-  w.settle();
+  w.quarantine("a");
+  w.pass(first_quarantine_ms);
+  auto task = job();
+  task.type = "task";
+  w.run("a", task);
+  w.crash("a");
   CHECK(w.state("a") == "running");
-}
-
-TEST_CASE("R9: a constructor that ends a host without a guardian is quarantined") {
-  cluster_world w{4};
-  w.use("poison");
-  for (int i = 0; i < 2; ++i) {
-    w.pass(ttl_ms / 2);
-    w.expire(w.host("poison"));
-  }
-  CHECK(w.state("poison") == "quarantined");
 }
 
 TEST_CASE("R9: a clock entry of an old epoch does nothing") {
@@ -193,15 +87,6 @@ TEST_CASE("R5: a failed start is tried on the other hosts") {
   w.run("nowhere");
   CHECK(w.state("nowhere") == "absent");
   CHECK(w.told_of<name_gone>(w.caller).at(0).failed);
-}
-
-TEST_CASE("R5: at feature level 0 a failed start is final, as in Paxtor 0.1.0") {
-  cluster_world w{2, false, 0};
-  w.use("a");
-  w.broken = {w.host("a")};
-  w.settle();
-  CHECK(w.state("a") == "absent");
-  CHECK_FALSE(w.reg.needs_clock());
 }
 
 TEST_CASE("R5: a drain halts when a move fails, and its singletons run where they were") {
@@ -383,7 +268,7 @@ TEST_CASE("a lifted quarantine comes back with the next death") {
   w.quarantine("poison");
   w.order(control_action::lift_quarantine, "poison");
   w.settle();
-  w.die(w.host("poison"), aborted);
+  w.crash("poison");
   CHECK(w.state("poison") == "quarantined");
 }
 
@@ -418,7 +303,7 @@ TEST_CASE("each order of an operator, in each state of a singleton") {
     {"stopping", {"absent", "refused", "refused", "refused"}},
     {"waiting", {"absent", "waiting", "refused", "refused"}},
     {"backing_off", {"absent", "on next", "refused", "refused"}},
-    {"quarantined", {"absent", "refused", "refused", "on next"}}};
+    {"quarantined", {"quarantined", "refused", "refused", "on next"}}};
   const std::array actions{control_action::stop, control_action::restart, control_action::move,
                            control_action::lift_quarantine};
   const auto enter = [](cluster_world& w, const std::string& state) {
@@ -465,48 +350,6 @@ TEST_CASE("a singleton does not move to a drained node, nor to where it is") {
   w.drain("h1");
   CHECK(w.order(control_action::move, "a", "h1").code == status::ok);
   CHECK(w.state("a") == "running");
-}
-
-TEST_CASE("R9: a death is forgotten after a probation, a false silence, or with another type") {
-  cluster_world w{4};
-  w.run("a");
-  const auto first = w.host("a");
-  SUBCASE("it has outlived a probation") {
-    w.die(first, aborted);
-    w.settle();
-    w.pass(probation_ms);
-    w.die(w.host("a"), killed);
-  }
-  SUBCASE("the silent node has come back") {
-    w.expire(first);
-    w.add_host(first, false, 2);
-  }
-  SUBCASE("the name is used for another type") {
-    w.quarantine("a");
-    w.pass(first_quarantine_ms);
-    auto task = job();
-    task.type = "task";
-    w.use("a", task);
-  }
-  w.settle();
-  w.die(w.host("a"), aborted);
-  w.settle();
-  CHECK(w.state("a") == "running");
-}
-
-TEST_CASE("R9: a node that comes back takes back its own silence, and no more") {
-  cluster_world w{4};
-  w.run("a");
-  std::string silent;
-  for (int i = 0; i < 2; ++i) {
-    w.expire(silent = w.host("a"));
-    w.settle();
-  }
-  w.add_host(silent, false, 2);
-  CHECK(w.state("a") == "absent");
-  w.run("a");
-  w.die(w.host("a"), aborted);
-  CHECK(w.report("a").retry_in == std::chrono::milliseconds{first_quarantine_ms});
 }
 
 TEST_CASE("R5: a bounded number of hosts is tried, and the error is cut between characters") {
@@ -628,20 +471,6 @@ TEST_CASE("a rebalance moves a singleton only to a host with two fewer, or off a
   CHECK(moves(3, false, true) == 0);
 }
 
-TEST_CASE("R9: hosts that are ended on purpose blame no singleton, however often") {
-  for (const char* how : {killed, "exited with status 70", "killed by signal 15 (SIGTERM)",
-                          "killed by signal 2 (SIGINT)", "killed by signal 1 (SIGHUP)"}) {
-    CAPTURE(how);
-    cluster_world w{3};
-    w.run("a");
-    for (int i = 0; i < 2; ++i) {
-      w.die(w.host("a"), how);
-      w.settle();
-    }
-    CHECK(w.state("a") == "running");
-  }
-}
-
 TEST_CASE("a rebalance leaves alone what starts, what is drained, and hosts at the mean") {
   cluster_world w{1};
   const auto begun = [&w] {
@@ -685,7 +514,8 @@ TEST_CASE("S5: one entry starts or looks at a bounded number of singletons") {
   CHECK(w.state("b") == "starting");
   CHECK(w.state("c") == "backing_off");
   const auto step = w.answered<rebalance_report>(rebalance{w.from(w.caller), 10, {}});
-  CHECK(step.next == key("b").text());
+  CHECK_FALSE(step.pass_complete);
+  CHECK(w.answered<rebalance_report>(rebalance{w.from(w.caller), 10, step.next}).pass_complete);
 }
 
 TEST_CASE("a drain lists a bounded number of the singletons that are between two hosts") {
@@ -735,7 +565,7 @@ TEST_CASE("supervision keeps its invariants and its image under random events") 
           if (!up)
             w.add_host(node, random.chance(30));
           else if (random.chance(50))
-            w.die(node, random.chance(70) ? aborted : killed);
+            w.die(node, aborted, random.chance(70) ? culprit_hash_of(key(name).text()) : 0);
           else
             w.expire(node);
           break;

@@ -112,9 +112,10 @@ TEST_CASE("R3: a long chain closes, and its error stays short") {
 }
 
 TEST_CASE("a queue of 10 000 costs little per acquire, also for owners that hold something") {
-  machine reg;
+  world founded; // Only its start, because an audit after each command would be quadratic.
+  auto& reg = founded.reg;
+  auto& at = founded.at;
   outcome out;
-  paxtor::index at{0};
   auto apply = [&](const command& what) {
     at = at.next();
     reg.apply(at, what, out);
@@ -123,7 +124,7 @@ TEST_CASE("a queue of 10 000 costs little per acquire, also for owners that hold
   open.node = node_id{1};
   open.name = "a";
   apply(open);
-  session_id a{1};
+  const session_id a{at.value};
   std::uint64_t number = 0;
   auto lock = [&](std::uint64_t actor, const std::string& name) {
     ++number;
@@ -155,9 +156,10 @@ TEST_CASE("a queue of 10 000 costs little per acquire, also for owners that hold
 }
 
 TEST_CASE("an owner that waits for many keys pays no more for the next ones than a new owner") {
-  machine reg;
+  world founded; // Only its start, because an audit after each command would be quadratic.
+  auto& reg = founded.reg;
+  auto& at = founded.at;
   outcome out;
-  paxtor::index at{0};
   const auto join = [&](std::uint64_t id) {
     open_session open;
     open.node = node_id{id};
@@ -166,6 +168,7 @@ TEST_CASE("an owner that waits for many keys pays no more for the next ones than
     reg.apply(at, open, out);
     return session_id{at.value};
   };
+  const auto holder = join(1);
   std::map<session_id, std::uint64_t> numbers;
   // Asks for all keys, 32 at a time; the processor time that the registry took.
   const auto lock_all = [&](session_id from, std::uint64_t first, std::uint64_t last, bool alone) {
@@ -182,11 +185,10 @@ TEST_CASE("an owner that waits for many keys pays no more for the next ones than
       took += std::clock() - began;
       REQUIRE(out.answers.size() == 1);
       REQUIRE(out.answers[0].what.code
-              == (from == session_id{1} ? status::granted : status::queued));
+              == (from == holder ? status::granted : status::queued));
     }
     return took;
   };
-  const auto holder = join(1);
   const auto many = join(2);
   const auto one = join(3);
   lock_all(holder, 0, 250, false);

@@ -122,7 +122,7 @@ struct row_feed_world {
   }
 
   generator random;
-  cluster_world real{0, false, feed_level};
+  cluster_world real{0};
   recorded_log log;
   std::deque<cell_replica> voters;
   std::size_t leader = 0;

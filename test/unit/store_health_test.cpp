@@ -61,7 +61,7 @@ struct reported_voters {
 
 /// A snapshot at level 2 that has one cell, and all of its cells in its image.
 paxos::write_snapshot snapshot_at(std::uint64_t upto, const paxos::configuration& voters) {
-  registry::test::cluster_world real{0, false, 2};
+  registry::test::cluster_world real{0};
   registry::save cmd{real.from(real.caller), state_kind::lock, term::from_canonical("7")};
   cmd.by_operator = true;
   cmd.parts["value"] = blob{"v"};
@@ -329,7 +329,7 @@ TEST_CASE("D2: a merge that ends after a later snapshot was installed brings no 
   voter.log.step(voter.now, b, paxos::learned_values{slot{11}, {}, slot{20}});
   for (int turn = 0; turn < 4; ++turn)
     voter.run(1s);
-  const registry::test::cluster_world without_cells{3, false, 2};
+  const registry::test::cluster_world without_cells{3};
   voter.offer({slot{20}, without_cells.at, three(), without_cells.reg.image()});
   REQUIRE(voter.log.applied() == without_cells.at);
   voter.log.cells_written(voter.now);

@@ -97,7 +97,7 @@ struct history : recorded_log {
   generator& random;
   std::uint64_t keys = random.between(2, 20);
   std::uint64_t now_ms = noon;
-  cluster_world real{0, false, 2};
+  cluster_world real{0};
 };
 
 void check_same_answers(const machine& stored, const machine& plain, generator& random) {
@@ -167,7 +167,7 @@ unsigned run_history(std::uint64_t seed) {
 /// A registry whose store has merged `count` sleeping singletons.
 struct merged_world {
   explicit merged_world(int count) {
-    cluster_world real{0, false, 2};
+    cluster_world real{0};
     for (int i = 0; i < count; ++i) {
       save cmd{real.from(real.caller), state_kind::singleton, key(std::to_string(i)), {}, {}, true};
       cmd.parts["value"] = blob{std::string(1000, 'v')};
@@ -310,24 +310,13 @@ TEST_CASE("D4: a page that no voter would send is refused") {
   CHECK_FALSE(is_valid_page(page));
 }
 
-TEST_CASE("C7: only a cluster that is founded at level 2 begins with a quota of 8 GiB") {
-  world fresh;
-  fresh.begin_epoch(1);
-  fresh.apply(set_level{2, fresh.reg.epoch()});
-  CHECK(fresh.query(query_counts{}).state_quota == 8'589'934'592);
-  cluster_world older{0};
-  CHECK(older.ask(set_quota{older.from(older.caller), 2'000'000'000}).code == status::invalid);
-  older.apply(set_level{2, older.reg.epoch()});
-  CHECK(older.query(query_counts{}).state_quota == 67'108'864);
-  CHECK(older.ask(set_quota{older.from(older.caller), 2'000'000'000}).code == status::ok);
-  older.check_image();
+TEST_CASE("C7: a new cluster begins with a quota of 8 GiB") {
+  CHECK(world{}.query(query_counts{}).state_quota == 8'589'934'592);
 }
 
-TEST_CASE("from level 2 on, the counts and the image have the time of the last backup") {
+TEST_CASE("the counts and the image have the time of the last backup") {
   cluster_world cluster{0};
   cluster.reg.time_is(5'000'000);
-  CHECK(cluster.ask(record_backup{cluster.from(cluster.caller)}).code == status::invalid);
-  cluster.apply(set_level{2, cluster.reg.epoch()});
   CHECK_FALSE(cluster.query(query_counts{}).last_backup.has_value());
   const record_backup first{cluster.from(cluster.caller)};
   CHECK(cluster.ask(first).code == status::ok);
