@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/registry/old_levels.hpp"
 #include "libpaxtor/registry/sessions.hpp"
 #include "libpaxtor/registry/singletons/old_rules.hpp"
@@ -21,10 +22,7 @@ std::uint64_t doubled(std::uint64_t first, std::uint64_t times, std::uint64_t lo
 
 /// Fits a text into a command's or an image's limit, and does not cut a character.
 std::string within_limit(std::string text) {
-  auto end = std::min(text.size(), max_text_bytes);
-  while (end > 0 && end < text.size() && (static_cast<unsigned char>(text[end]) & 0xc0U) == 0x80U)
-    --end;
-  text.resize(end);
+  text.resize(whole_characters(text, max_text_bytes).size());
   return text;
 }
 
