@@ -28,7 +28,6 @@ struct host_setup {
   std::uint64_t schema = 1;
   /// "task" is a plain type, and "job" a durable one.
   std::vector<std::string> types{"job", "task"};
-  bool needs_probe = true;
 };
 
 inline host_setup built_as(const std::string& build) {
@@ -54,8 +53,6 @@ struct fleet : cluster_world {
 
   void add(const std::string& name, host_setup setup = {}) {
     setup.types.push_back(schema_tag("job", setup.schema));
-    if (setup.needs_probe)
-      setup.labels.emplace(needs_probe_label, "yes");
     nodes[name] = node_id{next_node++};
     hosts[name] =
       ask(open_session{

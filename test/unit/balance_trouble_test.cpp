@@ -120,26 +120,14 @@ TEST_CASE_FIXTURE(fleet, "R22: other keys move at once in place of those that de
 }
 
 TEST_CASE_FIXTURE(fleet, "R22: offers that wait for a backlog hold up no others") {
-  std::string version;
-  std::size_t expected = 60;
-  SUBCASE("0.9") {
-    version = "0.9.0";
-  }
-  SUBCASE("0.10") {
-    version = "0.10.1";
-  }
-  SUBCASE("an older host would kill them all at once") {
-    version = "0.8.0";
-    expected = balancer::max_moving;
-  }
-  add("h1", {.labels = {{version_label, version}}});
+  add("h1", {.labels = {{version_label, "0.9.0"}}});
   start("k", 120);
   add("h2");
   apply(next_plan());
   lead(500ms, false);
   CHECK(moves_under_way(reg.balance().hosts) == balancer::max_moving);
   lead(calm, false);
-  CHECK(moves_under_way(reg.balance().hosts) == expected);
+  CHECK(moves_under_way(reg.balance().hosts) == 60);
 }
 
 TEST_CASE_FIXTURE(fleet, "R22: a key that declines gets a pause that grows up to a limit") {
@@ -184,7 +172,7 @@ TEST_CASE_FIXTURE(fleet, "R22: a host that cannot start a key pauses, and the ot
   CHECK(leader.host_warnings().empty());
 }
 
-TEST_CASE_FIXTURE(fleet, "R22: an older host that loses work in a move pauses") {
+TEST_CASE_FIXTURE(fleet, "R22: a host that loses work in a move pauses") {
   scale_out(60);
   const auto step = next_plan();
   apply(step);
@@ -264,16 +252,6 @@ TEST_CASE_FIXTURE(fleet, "R22: a host that the leader cannot reach gets no moves
   unreachable = {"h1"};
   lead(paxtor::session::host_trust::probe_every + 6s);
   CHECK(warns_of_host("node h1"));
-}
-
-TEST_CASE_FIXTURE(fleet, "R22: a host that is written for 0.8 gets moves behind a firewall") {
-  add("h1");
-  start("k", 30);
-  add("h2", {.needs_probe = false});
-  unreachable = {"h2"};
-  lead(5 * calm);
-  CHECK(spread() == loads{{"h1", 15}, {"h2", 15}});
-  CHECK(warns_of_host("node h2 gets moves, although the leader cannot reach it"));
 }
 
 TEST_CASE_FIXTURE(fleet, "R22: a host gets no moves before a probe has reached it") {
