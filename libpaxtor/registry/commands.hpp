@@ -58,14 +58,12 @@ inline constexpr std::string_view own_label_prefix = "paxtor.";
 
 /// Of a node that runs a voter or a standby, with the value "yes". Others do not carry it.
 inline constexpr const char* votes_label = "paxtor.votes";
-/// The version of Paxtor that a node runs. Nodes of 0.1.0 do not carry it.
+/// The version of Paxtor that a node runs.
 inline constexpr const char* version_label = "paxtor.version";
 
 /// Of a host of durable types, or of types with `rebalance_tag_suffix`: a hash of its program.
-/// Nodes before 0.4.0 do not carry it.
 inline constexpr const char* build_label = "paxtor.build";
-/// R22: such a host gets automatic moves only while the leader can dial it. Programs for earlier
-/// releases lack it, because their firewalls may keep the voters out.
+/// R22: a leader of 0.9.0 requires a probe only of hosts with this label. Later ones probe all.
 inline constexpr const char* needs_probe_label = "paxtor.needs-probe";
 
 /// R22: a host lists a plain type once more with this suffix if the leader may move its instances.
@@ -160,8 +158,8 @@ struct open_session {
   /// F4: the SHA-256 of the secret that a certificate of this process's end must show; empty:
   /// nobody can certify it. The log carries the seal alone, so who reads it can forge nothing.
   std::string seal;
-  /// S8: the node's ttl. A node before 0.3.0 sends none, and the leader fills it in. Below level 2
-  /// the registry ignores this field and the next.
+  /// S8: the node's ttl. 0: the one that all nodes shared below level 2, where the registry ignores
+  /// this field and the next.
   std::uint64_t ttl_ms = 0;
   /// S8: the longest ttl that the leader allows. Only the leader sets it.
   std::uint64_t max_ttl_ms = 0;
@@ -620,7 +618,7 @@ struct record_backup {
 struct record_order {
   /// It is empty.
   using reply = control_report;
-  /// The text of a report begins so. Nodes of 0.4.0 show it behind "asked to".
+  /// The text of a report begins so.
   static constexpr std::string_view report_prefix = "report that ";
   /// The history of this key has a copy of each report of a refusal.
   static constexpr std::string_view refusals_key = R"("paxtor.refusals")";

@@ -74,7 +74,7 @@ struct answer {
   /// settings that are not in force, for people.
   std::string value;
   std::string detail;
-  /// Zero or one. With `starting` it has no actor, and releases before 0.5.0 ignore it (R18).
+  /// Zero or one. With `starting` it has no actor (R18).
   std::vector<location> where;
   /// resolve, with `no_host`: a host of this durable type is full, and may make room soon.
   bool hosts_are_full = false;
@@ -110,7 +110,7 @@ struct start_singleton {
   /// Above 0: `state` lacks its parts, which have this size. The host reads them with `query_state`
   /// before it starts the instance, a few at a time.
   std::uint64_t bytes_to_fetch = 0;
-  /// C19: nothing but its wake time wants it. Nodes of 0.4.0 neither set nor read this.
+  /// C19: nothing but its wake time wants it.
   bool is_woken = false;
   /// R22: it ran well on another host, and can return there. So its start counts only once its
   /// actor function has returned. Hosts before 0.9.0 skip this field.

@@ -22,14 +22,13 @@ inline constexpr std::uint64_t image_version = level_6_image;
 inline constexpr std::uint64_t level_5_image = 13;
 /// Written at level 4. It has the layout of the next, and may have singletons that are held.
 inline constexpr std::uint64_t level_4_image = 12;
-/// Written at feature level 3. It has the layout of the next, and tells Paxtor 0.3.0 that it is too
-/// old.
+/// Written at feature level 3. It has the layout of the next.
 inline constexpr std::uint64_t level_3_image = 11;
-/// Written at feature level 2, so that Paxtor 0.3.0 can still read it (V1).
+/// Written at feature level 2.
 inline constexpr std::uint64_t level_2_image = 10;
-/// Written at feature level 1, so that Paxtor 0.2.0 can still read it (V1).
+/// Written at feature level 1.
 inline constexpr std::uint64_t level_1_image = 9;
-/// Written at feature level 0, so that Paxtor 0.1.0 can still read it (V1).
+/// Written at feature level 0.
 inline constexpr std::uint64_t level_0_image = 8;
 /// The build 19d7842 wrote version 3, or 2 as long as no node was drained. Both are only read.
 inline constexpr std::uint64_t legacy_image = 3;

@@ -11,7 +11,7 @@
 
 namespace paxtor::registry {
 
-/// It has the bytes of a registry::report with singleton_failures, which older nodes send and read.
+/// It has the bytes of a registry::report with singleton_failures.
 struct instance_diagnosis {
   struct content : singleton_failures {
     /// Why the instance may not answer, for people.

@@ -6,7 +6,6 @@
 #include <cstdint>
 
 #include "libpaxtor/base/ids.hpp"
-#include "libpaxtor/registry/old_levels.hpp"
 
 namespace paxtor::registry {
 

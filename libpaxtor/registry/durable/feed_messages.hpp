@@ -33,7 +33,7 @@ struct feed_filter {
   void fields(auto& archive) { archive(type, prefix, key); }
 };
 
-/// Spares a reader that is behind what it has already. A node of 0.4.0 drops it, which is safe.
+/// Spares a reader that is behind what it has already.
 struct feed_shortcuts {
   /// The `recent_saves::id` that the next two members belong to. They name the first of its places
   /// that the reader may lack.

@@ -14,8 +14,7 @@
 
 namespace paxtor::registry {
 
-/// As `feed_filter::key`, this asks for the feed of rows. It is no JSON, so no singleton has it,
-/// and a leader before 0.7.0 answers with an empty page.
+/// As `feed_filter::key`, this asks for the feed of rows. It is no JSON, so no singleton has it.
 inline constexpr std::string_view all_rows_key = "@rows";
 
 /// The present content of a cell's row, or of a part row.

@@ -25,7 +25,6 @@
 #include "libpaxtor/registry/effects.hpp"
 #include "libpaxtor/registry/key_prefix.hpp"
 #include "libpaxtor/registry/level.hpp"
-#include "libpaxtor/registry/old_levels.hpp"
 #include "libpaxtor/registry/reports.hpp"
 
 namespace paxtor::registry {
@@ -77,7 +76,6 @@ struct query_holders {
   term key;
   /// Unique on its node.
   std::uint64_t observer = 0;
-  [[nodiscard]] static std::uint64_t level() { return shared_locks_level; }
   void fields(auto& archive) { archive(key, observer); }
 };
 /// Sessions: name, node, types, how many locks, waits and singletons.
@@ -96,9 +94,7 @@ struct query_name {
 struct query_counts {
   using reply = cluster_counts;
   std::uint64_t unused = 0;
-  /// Asks for a backup_part instead of the counts (session/voter/backup.hpp). This is a field and
-  /// not a query of its own, so that a leader of an older version answers, and does not drop the
-  /// frame.
+  /// Asks for a backup_part instead of the counts (session/voter/backup.hpp).
   std::optional<backup_cursor> backup{};
   [[nodiscard]] bool needs_operator() const { return backup.has_value(); }
   [[nodiscard]] static std::string summary() { return "download a backup"; }
@@ -135,7 +131,6 @@ struct query_state {
   std::string next_part{};
   /// Not 0: asks for a smaller page.
   std::uint64_t page_bytes = 0;
-  [[nodiscard]] static std::uint64_t level() { return 1; }
   void fields(auto& archive) {
     archive(kind, key, unless_default{next_part}, unless_default{page_bytes});
   }
@@ -149,9 +144,8 @@ struct query_states {
   std::string after{};
   std::uint64_t limit = 100;
   row_labels wanted{};
-  /// With `with_parts`: only the value is needed. A leader of 0.3.0 sends the others too.
+  /// With `with_parts`: only the value is needed.
   bool only_value = false;
-  [[nodiscard]] std::uint64_t level() const { return wanted.empty() ? 1 : extended_cells_level; }
   void fields(auto& archive) {
     archive(kind, with_parts, prefix, after, limit, unless_default{wanted},
             unless_default{only_value});
@@ -163,7 +157,6 @@ struct query_buckets {
   std::string prefix{};
   std::string after{};
   std::uint64_t limit = 100;
-  [[nodiscard]] static std::uint64_t level() { return 1; }
   void fields(auto& archive) { archive(prefix, after, limit); }
 };
 /// D9: the next page of a feed. If that is current, the leader tells the follower of the next
@@ -177,9 +170,8 @@ struct query_changes {
   /// Not 0: asks for a smaller page.
   std::uint64_t page_bytes = 0;
   /// The node returns `feed_position::shortcuts`, so a cell's row may come in parts. A node of
-  /// 0.4.0 would get the same parts again and again.
+  /// 0.9.0 may send false.
   bool keeps_shortcuts = false;
-  [[nodiscard]] static std::uint64_t level() { return feed_level; }
   void fields(auto& archive) {
     archive(filter, from, follower, page_bytes, unless_default{keeps_shortcuts});
   }

@@ -2,7 +2,6 @@
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/registry/old_levels.hpp"
-#include "libpaxtor/registry/singletons/old_rules.hpp"
 
 namespace paxtor::registry {
 
@@ -19,8 +18,6 @@ bool balance_view::is_new(const singleton& record) const {
 }
 
 std::uint64_t balance_view::crashes_of(const session& host) const {
-  if (hosts.level() < offer_level)
-    return crashes_in_a_row(hosts, host);
   const auto known = crashes.all().find(host.name);
   return known != crashes.all().end() ? known->second.in_a_row : 0;
 }

@@ -21,8 +21,7 @@ enum class host_end : std::uint8_t {
   silence,
 };
 
-/// `detail` is the text of the certificate, as net/guardian/ward.hpp writes it. All voters must
-/// agree on the result, so this function changes only with a feature level.
+/// All voters must agree on the result, so this function changes only with a feature level.
 /// From level 2 on, only a singleton with a crash report can be blamed. For that one, every end is
 /// a `crash` unless the node has closed its session itself.
 [[nodiscard]] host_end classify_end(std::uint64_t level, end_reason reason,

@@ -110,6 +110,12 @@ line ~ /^ *# *include/ {
   next
 }
 
+# Only the registry replays old levels. All other code may assume `oldest_served_level`.
+floor != "registry" && floor != "test" && match(line, /registry::[a-z_]+_level[^a-z_]/) &&
+    token() !~ /::(newest|oldest_served|set|describe_low)_level$/ {
+  report("level", "only the registry may ask for " token())
+}
+
 floor in pure {
   # Words with their neighbours, so that `run_time` or `x.time` is not `time`.
   if (match(line, "(^|[^A-Za-z0-9_])(" words ")([^A-Za-z0-9_]|$)"))
@@ -124,7 +130,7 @@ floor in pure {
 
 # Public headers of plain values are a floor below all: what the registry answers is what users read.
 function floor_of(path) {
-  if (path ~ /(^|\/)paxtor\/(errc|options|reports|detail\/(json_abi|legacy_status))\.hpp$/) return "values"
+  if (path ~ /(^|\/)paxtor\/(errc|options|reports|detail\/json_abi)\.hpp$/) return "values"
   if (path ~ /^net\/transport\//) return "transport"
   if (path ~ /^net\/guardian\//) return "guardian"
   if (path ~ /^net\/caf\//) return "netcaf"
