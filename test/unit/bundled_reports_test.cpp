@@ -89,8 +89,6 @@ struct busy_world : world {
   explicit busy_world(std::size_t names) : world(1, {}, {"counter"}) {
     spec.type = "counter";
     join_all();
-    apply(registry::set_level{registry::newest_level, machine.epoch()});
-    REQUIRE(until([&] { return at(0).level() == registry::newest_level; }));
     for (std::size_t i = 0; i < names; ++i)
       (void)at(0).resolve(now, name(i), spec);
     settle();

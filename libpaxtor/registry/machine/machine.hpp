@@ -131,6 +131,8 @@ struct query_state {
   std::string next_part{};
   /// Not 0: asks for a smaller page.
   std::uint64_t page_bytes = 0;
+  /// V1: every node is above this level. Tests show with it how a newer question is held back.
+  [[nodiscard]] static std::uint64_t level() { return 1; }
   void fields(auto& archive) {
     archive(kind, key, unless_default{next_part}, unless_default{page_bytes});
   }
