@@ -67,7 +67,8 @@ struct single_voter {
   session_id opened;
 
   explicit single_voter(const limits& bounds)
-      : leader{blank(a), {{{a, "a"}}}, {}, bounds, {}, generator{1}, now} {
+      : leader{blank(a),     {{{a, "a"}}}, {}, bounds, {.founding = {.first_start = true}},
+               generator{1}, now} {
     (void)run();
     submit(registry::open_session{node, 1, "n", {}, {}, {}, 0, {}});
     opened = run().at(0).opened;

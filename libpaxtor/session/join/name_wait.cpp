@@ -11,7 +11,7 @@ namespace paxtor::session {
 auto name_wait::on_refused(time_point now, const registry::answer& refusal, duration own_ttl)
   -> verdict {
   name_holder holder;
-  if (!decode(refusal.value, holder)) // A leader of 0.3.0 tells nothing.
+  if (!decode(refusal.value, holder))
     holder = {};
   if (first_refusal_ && holder.renewal > renewal_)
     ++signs_of_life_;
