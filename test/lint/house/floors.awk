@@ -33,7 +33,7 @@ BEGIN {
   drives["role_messages"] = " session/wire/address_probe "
   drives["hub_actor"] = " session/join/joining session/join/address_hints "
   drives["reader_gate"] = drives["user_wires"] = drives["access"] = " session/voter/reader_rights "
-  drives["join_progress"] = " session/join/hellos "
+  drives["join_progress"] = " session/join/hellos session/join/old_releases "
   drives["voter_actor"] = " session/voter/new_cluster session/join/ttl_guard "
   drives["cell_repair"] = " session/voter/new_cluster "
   drives["agent_actor"] = " session/node/node_core "
