@@ -51,6 +51,11 @@ function(paxtor_is_unchanged result name)
   set(${result} TRUE PARENT_SCOPE)
 endfunction()
 
+paxtor_compat_program(paxtor-compat-tests api_${release}_test.cpp $<TARGET_OBJECTS:paxtor-test-main>)
+target_compile_definitions(paxtor-compat-tests PRIVATE DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
+doctest_discover_tests(paxtor-compat-tests TEST_PREFIX "compat: "
+                       PROPERTIES LABELS compat TIMEOUT 600 FAIL_REGULAR_EXPRESSION "test cases: +0 ")
+
 file(GLOB programs CONFIGURE_DEPENDS RELATIVE "${frozen}" "${frozen}/*.cpp.txt")
 list(TRANSFORM programs REPLACE "\\.cpp\\.txt$" "")
 list(REMOVE_ITEM programs mutex_election)
@@ -149,3 +154,7 @@ if(CAF_VERSION VERSION_LESS 1)
   add_dependencies(paxtor-cluster-tests paxtor-stored-shop paxtor-stored-handles paxtor-stored-gauges
                    ${target_ticket_shop})
 endif()
+
+paxtor_compat_test("commands, flags, exit statuses, JSON fields, routes and metrics" python3 -B
+                   "${CMAKE_CURRENT_SOURCE_DIR}/interface.py" check $<TARGET_FILE:paxtor_program>
+                   $<TARGET_FILE:paxtor-bench> $<TARGET_FILE:${target_ticket_shop}>)

@@ -1,11 +1,10 @@
-"""Checks that scripts can rely on everything that they could rely on in a release.
+"""Checks that scripts can rely on everything that they could rely on in the latest release.
 
 Usage:
-  interface.py check PAXTOR HOST SHOP       compares with releases/*/interface.txt
-  interface.py record PAXTOR HOST [SHOP]    prints the interface.txt of a release
+  interface.py check PAXTOR BENCH SHOP     compares with releases/*/interface.txt
+  interface.py record PAXTOR BENCH SHOP    prints the interface.txt of a release
 
-PAXTOR is the program. HOST is the program whose `node` command hosts the actor type "counter": paxtor-bench, or in
-19d7842 paxtor itself. SHOP is the example ticket_shop, which releases before 0.3.0 lack.
+The arguments are the programs paxtor and paxtor-bench, and the example ticket_shop.
 """
 
 import contextlib
@@ -36,7 +35,7 @@ def check(facts: set[str]) -> bool:
 
 
 def main(args: list[str]) -> int:
-    if len(args) not in (3, 4) or args[0] not in ("check", "record"):
+    if len(args) != 4 or args[0] not in ("check", "record"):
         print(__doc__, file=sys.stderr)
         return 64
     with contextlib.ExitStack() as cleanup, contextlib.redirect_stdout(sys.stderr):

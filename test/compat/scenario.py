@@ -1,7 +1,7 @@
 """Uses a `paxtor` program as scripts do, and collects what they can rely on as facts.
 
-A fact is one line, "SUBJECT: PROPERTY", such as "why held: .holder.token is number". The scenario runs with every
-release. A step that a release rejects as wrong usage yields no facts.
+A fact is one line, "SUBJECT: PROPERTY", such as "why held: .holder.token is number". The scenario runs with the
+latest release and with this build. It uses nothing that the release has deprecated.
 """
 
 import contextlib
@@ -19,7 +19,6 @@ from pathlib import Path
 
 from processes import PATIENCE, free_port, request, start, wait_until
 
-USAGE = 64
 # Fields whose values are the same in every run.
 STABLE = {"as", "bucket", "drained", "found", "key", "ownership", "ready", "role", "same", "state", "type", "value"}
 # Fields that are null or not, depending on timing.
@@ -28,21 +27,22 @@ TYPES = {dict: "object", list: "array", str: "string", int: "number", float: "nu
 ROUTES = ["/", "/livez", "/readyz", "/readyz?lease", "/no-such-page", "/api/v1/cluster", "/api/v1/members",
           "/api/v1/locks?prefix=held&node=holder&waited=1&after=&limit=5", "/api/v1/locks?limit=0",
           "/api/v1/names?prefix=a&node=h&after=&limit=5", "/api/v1/entries/b?prefix=k&after=&limit=5",
-          "/api/v1/why/held", "/api/v1/history/once?since=90min", "/api/v1/graph"]
-ROUTES_0_2 = ["/api/v1/buckets?prefix=b&after=&limit=5", "/api/v1/states?prefix=b&after=&limit=5",
-              "/api/v1/states?kind=lock", "/api/v1/why?key=box", "/api/v1/entries?bucket=b",
-              "/api/v1/history?key=once&since=2026-01-31T03:12:00Z"]
-ROUTES_0_3 = ["/api/v1/calls", "/api/v1/states?type=order&tag=done", "/api/v1/states?warnings=1",
-              "/api/v1/state/hall", "/api/v1/state?key=job&kind=lock", "/api/v1/state/missing",
-              "/api/v1/search?prefix=hall&after=&limit=5", "/api/v1/why/pool",
-              "/api/v1/largest?kind=singleton&prefix=hall&type=event&after=&limit=5"]
-ROUTES_0_4 = ["/api/v1/changes?key=hall", "/api/v1/changes?type=event&prefix=hall", "/api/v1/changes?after=zz",
-              "/api/v1/states?prefix=hall&values=1"]
+          "/api/v1/why/held", "/api/v1/history/once?since=90min", "/api/v1/graph",
+          "/api/v1/buckets?prefix=b&after=&limit=5", "/api/v1/states?prefix=b&after=&limit=5",
+          "/api/v1/states?kind=lock", "/api/v1/why?key=box", "/api/v1/entries?bucket=b",
+          "/api/v1/history?key=once&since=2026-01-31T03:12:00Z"]
+SHOP_ROUTES = ["/api/v1/calls", "/api/v1/states?type=order&tag=done", "/api/v1/states?warnings=1",
+               "/api/v1/state/hall", "/api/v1/state?key=job&kind=lock", "/api/v1/state/missing",
+               "/api/v1/search?prefix=hall&after=&limit=5", "/api/v1/why/pool",
+               "/api/v1/largest?kind=singleton&prefix=hall&type=event&after=&limit=5"]
+FEED_ROUTES = ["/api/v1/changes?key=hall", "/api/v1/changes?type=event&prefix=hall", "/api/v1/changes?after=zz",
+               "/api/v1/states?prefix=hall&values=1"]
 # An event of the ticket shop with a row, and a named alarm that is far away.
 HALL = [{"kind": "singleton", "key": "hall", "type": "event", "schema": 1, "value": {}, "tag": "open",
          "spec": "95a56576656e74c400800000"},
         {"kind": "row", "key": "hall", "map": "seats", "row": 1, "value": {"order": "early", "sold": False}},
         {"kind": "alarm", "key": "hall", "alarm": "expire", "id": "1", "due": "2200-01-01T00:00:00Z"}]
+TRACEPARENT = "00-5f0c7e1a9b3d4c628e7f10a2b4c6d8e0-1a2b3c4d5e6f7081-01"
 SAVED_STATE = {"kind": "singleton", "key": "box", "type": "durable-counter", "schema": 1, "value": {"count": 5}}
 
 
@@ -70,7 +70,7 @@ def shell_status(code: int) -> int:
 
 
 class Scenario:
-    def __init__(self, cleanup: contextlib.ExitStack, paxtor: str, host: str, shop: str = "") -> None:
+    def __init__(self, cleanup: contextlib.ExitStack, paxtor: str, host: str, shop: str) -> None:
         """`host` is the program whose `node` command hosts the actor type "counter". `shop` is ticket_shop."""
         self.cleanup = cleanup
         self.paxtor = paxtor
@@ -93,8 +93,6 @@ class Scenario:
     def step(self, subject: str, *args: str) -> None:
         """Notes the exit status of a command, and its output: the fields with --json, else the text."""
         done = self.run(*args)
-        if done.returncode == USAGE and not subject.startswith("usage"):
-            return
         self.note(subject, f"exits with {shell_status(done.returncode)}")
         if done.returncode != 0:
             print(f"{subject}: {done.stderr.strip()}")
@@ -103,9 +101,6 @@ class Scenario:
             return
         for line in done.stdout.splitlines():
             self.note(subject, *fields(json.loads(line)))
-
-    def since_0_7(self) -> bool:
-        return "paxtor state archive: takes --keep" in self.facts
 
     def why(self, key: str) -> dict:
         return json.loads(self.run("why", key, "--json").stdout)
@@ -163,7 +158,7 @@ class Scenario:
         self.node("node with a config file", self.host, "--config", str(config))
         self.step("whereis", "whereis", "apple", "--type", "counter", "--json")
         self.step("whereis without --type", "whereis", "apple", "--json")
-        self.step("whereis starts a counter by default", "whereis", "pear", "--json")
+        self.run("whereis", "pear", "--type", "counter")
         self.step("whereis with another type", "whereis", "apple", "--type", "echo")
         self.step("whereis without a host", "whereis", "plum", "--type", "no-such-type")
         self.step("why of a singleton", "why", "apple", "--json")
@@ -295,7 +290,7 @@ class Scenario:
 
     def post(self, subject: str, route: str, argument: object, **headers: str) -> None:
         headers = {name.replace("_", "-"): value for name, value in headers.items()}
-        with request(self.http_port, route, "POST", json.dumps(argument),
+        with request(self.http_port, route, "POST", "" if argument is None else json.dumps(argument),
                      {"Content-Type": "application/json"} | headers) as response:
             answer = json.load(response)
             self.note(subject, f"answers {response.status} {answer['outcome']}", *fields(answer))
@@ -303,9 +298,9 @@ class Scenario:
     def calls(self) -> None:
         """Leaves the ticket shop running, with one order that is done."""
         port = free_port(self.cleanup)
-        slow = ["--paxtor.slow-request=1ms"] if self.since_0_7() else []
         self.start(self.shop, "--role=host", "--paxtor.name=shop", "--paxtor.listen=127.0.0.1:0",
-                   "--paxtor.guardian=off", f"--paxtor.http=127.0.0.1:{port}", *slow).stdout.readline()
+                   "--paxtor.guardian=off", f"--paxtor.http=127.0.0.1:{port}",
+                   "--paxtor.slow-request=1ms").stdout.readline()
         self.step("calls", "calls", "--json")
         purchase = {"event": "gala", "seat": 7, "card": "4242"}
         buy = ("call", "order", "o1", "buy", json.dumps(purchase), "--idempotency-key", "k1")
@@ -350,7 +345,7 @@ class Scenario:
         self.step("state list --no-host", "state", "list", "hall", "--no-host", "--json")
         for line in self.run("state", "export", "--key", "hall").stdout.splitlines():
             self.note("state export --key", *fields(json.loads(line)))
-        self.step("state export --key, no such state", "state", "export", "--key", "missing", "--json")
+        self.step("state export --key, no such state", "state", "export", "--key", "missing")
         pipe = '"$0" snapshot save - | "$0" snapshot inspect - --json'
         self.note("snapshot in a pipe", *fields(json.loads(self.start("sh", "-c", pipe, self.paxtor).stdout.read())))
 
@@ -364,7 +359,7 @@ class Scenario:
                   f"begins with {resumed.stdout.partition(',')[0]}")
         self.step("usage, state follow with a damaged cursor", *follow, "--after", "zz")
         self.step("state list --values", "state", "list", "hall", "--values", "--json")
-        with request(self.http_port, ROUTES_0_4[0], headers={"Accept": "text/event-stream"}) as stream:
+        with request(self.http_port, FEED_ROUTES[0], headers={"Accept": "text/event-stream"}) as stream:
             data = next(line for line in stream if line.startswith(b"data:"))
             self.note("GET /api/v1/changes as a stream", *fields(json.loads(data.removeprefix(b"data:"))))
 
@@ -385,6 +380,7 @@ class Scenario:
         wait_until("the message has failed", lambda: json.loads(self.run("messages", *sender).stdout)["error"])
         self.step("messages", "messages", *sender)
         self.step("messages --summary", "messages", "--summary", *sender)
+        self.waiting_calls()
         self.step("messages retry", "messages", "retry", *sender)
         self.step("messages retry, none matches", "messages", "retry", "--job", "no-such-job")
         self.step("usage, messages drop without a filter", "messages", "drop")
@@ -398,8 +394,6 @@ class Scenario:
         self.run("call", "event", "hall", "sales")
         self.step("state import --restart", "state", "import", "hall.jsonl", "--overwrite", "--restart", "--json")
         self.step("call after state import --restart", "call", "event", "hall", "sales")
-        self.step("get --written-for", "get", "b", "k", "--written-for", "0.4.0")
-        self.step("usage, --written-for without a version", "get", "b", "k", "--written-for", "soon")
 
     def repair(self) -> None:
         repair = ("state", "repair", "box", "--filter-timeout", f"{PATIENCE}s")
@@ -476,6 +470,12 @@ class Scenario:
 
         wait_until("the host has recorded a slow request", both_show_it)
 
+    def waiting_calls(self) -> None:
+        """Needs the ticket shop, and the order o2 of `messages` before its message is dropped."""
+        self.step("call that waits", "call", "order", "o2", "outcome", "--timeout", "2s", "--json")
+        self.post("POST a call that waits", "/api/v1/call/order/o2/outcome?timeout=2s", None)
+        self.post("POST a call with a trace", "/api/v1/call/order/o1/outcome", None, traceparent=TRACEPARENT)
+
     def container_init(self) -> None:
         self.step("run", "run", "--", "sh", "-c", "echo ran; exit 7")
         self.step("run, no such command", "run", "--", "./no-such-command")
@@ -536,14 +536,14 @@ class Scenario:
         self.step("store force-new-cluster", "store", "force-new-cluster", "a", "--yes-i-lose-data", str(cluster),
                   "--json")
 
-    def bare_node(self) -> None:
-        """A voter with neither --data-dir nor --memory, started by a shell that is then killed."""
+    def child_node(self) -> None:
+        """A voter in memory, started by a shell that is then killed."""
         shell = self.start("sh", "-c", '"$@" & wait', "sh", self.paxtor, "node", "--name", "m", "--voters",
-                           "m=127.0.0.1:0", "--guardian", "off", "--exit-with-parent", "--json")
+                           "m=127.0.0.1:0", "--memory", "--guardian", "off", "--exit-with-parent", "--json")
         if not (line := shell.stdout.readline()):
             return
         ready = json.loads(line)
-        self.note("node without a data directory", *fields(ready))
+        self.note("node --memory", *fields(ready))
         shell.kill()
         try:
             shell.communicate(timeout=PATIENCE)
@@ -559,59 +559,42 @@ class Scenario:
     def play(self) -> set[str]:
         self.flags()
         self.usage()
-        has_http = "paxtor node: takes --http" in self.facts
-        http = ["--http", f"127.0.0.1:{self.http_port}"] if has_http else []
-        since_0_2 = "paxtor node: takes --health" in self.facts
-        health = ["--health", f"127.0.0.1:{self.health_port}"] if since_0_2 else []
-        since_0_3 = "paxtor node: takes --http-calls" in self.facts
-        if since_0_3:
-            http += ["--http-calls", "--http-values"]
-        voter = self.node("node", self.paxtor, "--name", "a", "--data-dir", "a", *http, *health)
+        voter = self.node("node", self.paxtor, "--name", "a", "--data-dir", "a", "--shutdown-delay", "100ms",
+                          "--http", f"127.0.0.1:{self.http_port}", "--http-calls", "--http-values",
+                          "--health", f"127.0.0.1:{self.health_port}")
         self.entries()
-        # In 19d7842 every node hosts "counter". The singletons must run on the node h alone.
-        self.run("drain", "a")
         self.singletons()
-        self.run("drain", "a", "--undo")
-        if since_0_2:
-            self.erased_entries()
-            self.saved_state()
-            self.controlled_singletons()
-            self.operations()
-            self.backup()
-            self.certificates()
+        self.erased_entries()
+        self.saved_state()
+        self.controlled_singletons()
+        self.operations()
+        self.backup()
+        self.certificates()
         self.forced_release()
         holder, waiter = self.locks()
         self.voters()
-        if has_http:
-            self.http(ROUTES + ROUTES_0_2 if since_0_2 else ROUTES)
-            self.event_stream()
-        # These come last, because they change what the steps of earlier releases would see.
-        if since_0_3:
-            self.shared_locks()
-            self.maps()
-            self.calls()
-            self.http(ROUTES_0_3)
-            # An order that is done has this time only until it has erased its messages.
-            self.facts.discard(f"GET {ROUTES_0_3[1]}: .states[].wake_at is string")
-        if "paxtor state follow: takes --after" in self.facts:
-            self.feed()
-            self.http(ROUTES_0_4)
-            self.messages()
-            self.container_init()
-        if "paxtor state import: takes --restart" in self.facts:
-            self.restarting_import()
-        if self.since_0_7():
-            self.undo()
-            self.slow_requests()
-        if "paxtor state archive: takes --compare" in self.facts:
-            self.archive_by_prefix()
-            self.kept_connection()
+        self.http(ROUTES)
+        self.event_stream()
+        self.shared_locks()
+        self.maps()
+        self.calls()
+        self.http(SHOP_ROUTES)
+        # An order that is done has this time only until it has erased its messages.
+        self.facts.discard(f"GET {SHOP_ROUTES[1]}: .states[].wake_at is string")
+        self.feed()
+        self.http(FEED_ROUTES)
+        self.messages()
+        self.container_init()
+        self.restarting_import()
+        self.undo()
+        self.slow_requests()
+        self.archive_by_prefix()
+        self.kept_connection()
         self.stop("lock, while it waits", waiter)
         self.stop("node", voter)
         self.note("lock, the cluster is lost", f"exits with {holder.wait(PATIENCE)}")
         self.step("status without a cluster", "status", "--join-timeout", "100ms")
         self.store()
-        self.bare_node()
-        if "paxtor node: takes --alone" in self.facts:
-            self.lone_node()
+        self.child_node()
+        self.lone_node()
         return self.facts

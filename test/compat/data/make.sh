@@ -2,14 +2,14 @@
 # Writes the data directories of three voters with a released build, for test/system/cluster/old_data_test.cpp.
 # Usage: make.sh RELEASE KIND FOLDER
 #   FOLDER  has that release's programs, and from 0.3.0 on its example ticket_shop. From 0.5.0 on it also has
-#           `handles`, which is ../handles_5a0aec43.cpp linked with that release. From 0.6.0 on, the same
-#           holds for `gauges` and ../gauges_d251aed4.cpp.
+#           `handles`, which is ../stored/handles_5a0aec43.cpp linked with that release. From 0.6.0 on, the same
+#           holds for `gauges` and ../stored/gauges_d251aed4.cpp.
 #   KIND    log: no snapshot. snapshot: a snapshot, and a log after it. drained: likewise, with a drained node.
 #           killed: as snapshot, but the voters end by kill -9, and leave their write-ahead logs.
 # The result is RELEASE-KIND.tar.xz, beside this script. From 0.2.0 on, `snapshot` also writes the backup
 # RELEASE.snap and the export RELEASE.jsonl, and the script needs faketime and unshare. From 0.3.0 on, it needs cc.
 # From 0.4.0 on, the archive also has the folder `feed`, with a mirror and cursors. From 0.7.0 on, `feed`
-# also has a file of `paxtor state archive`, and what the release exports from it.
+# also has a file of `paxtor state archive`, and what the release exports from it. From 0.9.0 on, it needs curl.
 set -euo pipefail
 release=$1 kind=$2
 PATH=$(realpath "$3"):$PATH
@@ -21,6 +21,7 @@ voters=() others=()
 trap 'kill -9 "${voters[@]}" "${others[@]}" 2>/dev/null || true; rm -rf "$work"' EXIT
 # No test listens at this address.
 export PAXTOR_VOTERS=a=127.77.0.1:4801,b=127.77.0.1:4802,c=127.77.0.1:4803 PAXTOR_TTL=30s
+gateway=127.77.0.1:4880
 # It hosts the sample type `counter`.
 host=paxtor-bench
 [ "$release" != 19d7842 ] || host=paxtor
@@ -42,6 +43,8 @@ archives=false
 if [[ $(paxtor state export --help) == *--keys* ]]; then archives=true; fi
 level5=false
 if [[ $(paxtor node --help) == *--rebalance-after* ]]; then level5=true; fi
+level6=false
+if [[ $(paxtor node --help) == *--shutdown-delay* ]]; then level6=true; fi
 
 # start_voters [FLAG...]
 start_voters() {
@@ -89,10 +92,21 @@ transfer() {
   until grep -q '"value":1' "$name.out"; do sleep 0.1; done
 }
 
-# shop_host NODE CLOCK: starts a ticket shop whose payments never end.
+# shop_host NODE CLOCK [FLAG...]: starts a ticket shop whose payments never end.
 shop_host() {
+  # The shop's payment is a sleep of 50 ms.
+  [ -e no_payment.so ] || cc -shared -fPIC -o no_payment.so -x c - <<'C'
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+int nanosleep(const struct timespec* time, struct timespec* left) {
+  while (time->tv_sec == 0 && time->tv_nsec == 50000000)
+    pause();
+  return syscall(SYS_nanosleep, time, left);
+}
+C
   LD_PRELOAD=$work/no_payment.so with_clock "$2" ticket_shop --role=host --paxtor.name="$1" \
-    --paxtor.listen=127.0.0.1:0 --paxtor.guardian=off >"$1.out" &
+    --paxtor.listen=127.0.0.1:0 --paxtor.guardian=off "${@:3}" >"$1.out" &
   others+=($!)
   until grep -q serving "$1.out"; do sleep 0.1; done
 }
@@ -103,9 +117,16 @@ place() {
 }
 
 # buy ORDER EVENT TEXT: orders seat 7, and waits until the order's saved state has the text.
+# From 0.9.0 on, its messages and jobs belong to a sampled trace.
 buy() {
+  local purchase="{\"event\":\"$2\",\"seat\":7,\"card\":\"4242\"}"
   place order "$1" past
-  paxtor call order "$1" buy "{\"event\":\"$2\",\"seat\":7,\"card\":\"4242\"}"
+  if $level6; then
+    curl -fsS --noproxy '*' "http://$gateway/api/v1/call/order/$1/buy" --json "$purchase" \
+      -H 'traceparent: 00-5f0c7e1a9b3d4c628e7f10a2b4c6d8e0-1a2b3c4d5e6f7081-01'
+  else
+    paxtor call order "$1" buy "$purchase"
+  fi
   until paxtor state export --key "$1" | grep "$3" >/dev/null; do sleep 0.1; done
 }
 
@@ -116,17 +137,6 @@ buy() {
 #   matinee  an event whose alarm is due, and frees a seat
 #   dropped  from 0.4.0 on: like `waiting`, but an operator has dropped its message, and it has not heard that yet
 leave_orders() {
-  # The shop's payment is a sleep of 50 ms.
-  cc -shared -fPIC -o no_payment.so -x c - <<'C'
-#include <sys/syscall.h>
-#include <time.h>
-#include <unistd.h>
-int nanosleep(const struct timespec* time, struct timespec* left) {
-  while (time->tv_sec == 0 && time->tv_nsec == 50000000)
-    pause();
-  return syscall(SYS_nanosleep, time, left);
-}
-C
   {
     # No host reads this schema, so the message to `opera` waits.
     echo '{"kind":"singleton","key":"opera","type":"event","schema":2,"value":{}}'
@@ -139,12 +149,18 @@ C
   # Whatever the host `past` sets is due when a test runs.
   shop_host past -10y
   shop_host future +100y
+  if $level6; then
+    paxtor node --name gateway --guardian off --http "$gateway" --http-calls &
+    others+=($!)
+    until paxtor health "$gateway"; do sleep 0.1; done
+  fi
   place event concert future
   place event matinee past
   buy paying concert '"job":"charge"'
   buy gone matinee '"job":"charge"'
   buy waiting opera '"to":"opera"'
   if $level3; then buy dropped opera '"to":"opera"'; fi
+  if $level6; then kill_last gateway; fi
   kill_last future
   kill_last past
   paxtor state erase gone
@@ -196,6 +212,26 @@ count_up() {
   done
 }
 
+# Leaves offers that a host has declined, because the jobs of its orders run. The host `looper` has crashed three times.
+leave_offers() {
+  local number
+  shop_host busy +0
+  for number in {1..30}; do
+    paxtor call order "busy/$number" buy "{\"event\":\"busy/fair\",\"seat\":$number}"
+  done
+  until [ "$(paxtor messages --job charge --json | wc -l)" = 30 ]; do sleep 0.1; done
+  shop_host idle +0
+  until paxtor status --json | grep -q declined; do sleep 0.1; done
+  kill_last idle
+  kill_last busy
+  for number in {1..30} fair; do paxtor state erase "busy/$number"; done
+  for number in 1 2 3; do
+    rm -f looper.in looper.out
+    counter_host looper 100
+    kill_last looper
+  done
+}
+
 # Leaves 24 counters at 2. The leader has moved some of them between their saves, and has placed others by capacity.
 # A replay that chose other hosts would refuse their saves.
 leave_shares() {
@@ -209,6 +245,7 @@ leave_shares() {
   count_up large 1 24
   kill_last large
   kill_last small
+  if $level6; then leave_offers; fi
   # The other steps choose their hosts, so the voters go on without a rebalance.
   kill "${voters[@]}"
   wait "${voters[@]}" || true
