@@ -5,11 +5,10 @@
 #include <csignal>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 #include <iterator>
-#include <random>
 #include <set>
 #include <sstream>
-#include <thread>
 
 #include <doctest/doctest.h>
 
@@ -56,6 +55,7 @@ constexpr shop_release release_0_5{"5a0aec43", 3, released_shop, true, true};
 constexpr shop_release release_0_6{"d251aed4", 4, released_shop, true, true};
 constexpr shop_release release_0_7{"66717acd", 4, released_shop, true, true, true};
 constexpr shop_release release_0_8{"3f38b85a", 5, released_shop, true, true, true};
+constexpr shop_release release_0_9{"30dfb33e", 6, released_shop, true, true, true};
 
 /// The directories of the voters a, b and c, unpacked.
 class stored_cluster {
@@ -99,13 +99,19 @@ std::uint64_t next_token(const kept_nodes& nodes, const std::string& key) {
 }
 
 /// `hundred`: how today's command line names the key that the release stored for `1e2`.
-void check_contents(const kept_nodes& nodes, const std::string& hundred) {
+void check_entries(const kept_nodes& nodes, const std::string& hundred) {
+  // The leader has raised the level by itself.
+  CHECK(nodes.run("status", {"--json"}).json()["level"] == 6);
   const std::map<std::string, std::string> entries{
     {"text", R"("text")"},     {"42", "1.5"},           {"2.5", "null"},
     {hundred, R"("hundred")"}, {"1.0", R"("integer")"}, {R"(["v",1.0])", R"({"price":0.1})"},
     {"7.0", R"("tail")"}};
   for (const auto& [key, value] : entries)
     CHECK(value_of(nodes, key) == value);
+}
+
+void check_contents(const kept_nodes& nodes, const std::string& hundred) {
+  check_entries(nodes, hundred);
   // The old sessions have ended by the time that this lock is free.
   CHECK(next_token(nodes, "bounded") > nodes.why("plain")["holder"]["token"].get<std::uint64_t>());
   for (const auto* key : {"plain", "3.0", R"({"shard":2})"}) {
@@ -121,7 +127,6 @@ void check_migrated(const kept_nodes& nodes) {
   const auto spare = nodes.run("entries", {"kinds", "paxtor.migrated"});
   CHECK(contains(spare.out, R"(["paxtor.migrated",1,)"));
   CHECK(contains(spare.out, R"("float")"));
-  CHECK(nodes.run("status", {"--json"}).json()["level"] == 6);
 }
 
 void open_19d7842(const std::string& kind) {
@@ -139,13 +144,9 @@ void open_a24e44a(const std::string& kind) {
   const stored_cluster stored{"a24e44a-" + kind};
   const kept_nodes nodes{{}, "node", stored.directories()};
   check_contents(nodes, "1e2");
-  // The level stays, so that a24e44a can still open the directories.
-  CHECK(nodes.run("status", {"--json"}).json()["level"] == 0);
   CHECK(contains(nodes.run("history", {"finished"}).out, "true"));
-  // This lock is never free, so the refusal must come before the wait.
-  const auto job = nodes.run("lock", {"plain", "--once", "mon", "--", "true"});
-  CHECK(job.status == 1);
-  CHECK_MESSAGE(contains(job.err, "needs feature level 1"), job.err);
+  CHECK(nodes.run("lock", {"job", "--once", "monday", "--", "true"}).status == 0);
+  CHECK(nodes.run("lock", {"job", "--once", "monday", "--", "false"}).status == 0);
 }
 
 /// Runs `paxtor state COMMAND`.
@@ -173,7 +174,8 @@ void check_saved_states(const kept_nodes& nodes) {
                     {"account", "carol"},
                     {"to", "dave"},
                     {"cents", 30},
-                    {"key", "order-17"}});
+                    {"key", "order-17"},
+                    {"held_in", 3}});
   const auto repeated = answer(*host, 1, in_time);
   REQUIRE(repeated.is_object());
   // Only the CAF that wrote the first reply can read it.
@@ -197,8 +199,6 @@ void open_020fd0a6(const std::string& kind) {
   const stored_cluster stored{"020fd0a6-" + kind};
   const kept_nodes nodes{{}, "node", stored.directories()};
   check_020fd0a6(nodes);
-  // The level stays, so that 020fd0a6 can still open the directories.
-  CHECK(nodes.run("status", {"--json"}).json()["level"] == 1);
   CHECK(contains(nodes.run("history", {"finished"}).out, "true"));
 }
 
@@ -225,19 +225,22 @@ std::string filler_states(int round) {
   return lines;
 }
 
-/// Raises the level. Each voter is killed at its own sync, given as "N:FILE", and started again.
-void kill_during_raise(const std::string& kind, std::map<std::string, std::string> fatal_syncs) {
-  const stored_cluster stored{"020fd0a6-" + kind};
+/// The variables of a voter that gets SIGKILL at this sync, given as "N:FILE".
+words fatal_sync(const std::string& sync) {
+  return {"LD_PRELOAD=" PAXTOR_FAILING_DISK, "PAXTOR_TEST_FATAL_SYNC=" + sync,
+          "PAXTOR_TEST_FATAL_DISK=/"};
+}
+
+/// Each voter of 020fd0a6 is killed at its own sync of its first state.db, and started again.
+void kill_at_first_state_file(std::map<std::string, std::string> fatal_syncs) {
+  const stored_cluster stored{"020fd0a6-snapshot"};
   const auto expected = lasting_states(marked{}, stored.directories().at("a"));
-  kept_nodes nodes{{}, "node", stored.directories()};
-  for (const auto& [name, sync] : fatal_syncs) {
-    nodes.running[name]->signal(SIGTERM);
-    REQUIRE(nodes.running[name]->wait(in_time) == 0);
-    nodes.begin(name, {},
-                {"LD_PRELOAD=" PAXTOR_FAILING_DISK, "PAXTOR_TEST_FATAL_SYNC=" + sync,
-                 "PAXTOR_TEST_FATAL_DISK=" + nodes.files.file("armed")});
-    nodes.wait_ready(name);
-  }
+  // These voters only lend their addresses.
+  kept_nodes nodes{{"--guardian", "off"}};
+  nodes.running.clear();
+  nodes.elsewhere = stored.directories();
+  for (const auto& [name, sync] : fatal_syncs)
+    nodes.begin(name, {}, fatal_sync(sync));
   // A repair from the other voters would hide a loss, so each directory must be whole by itself.
   const auto check_directory = [&](const std::string& name) {
     CAPTURE(name);
@@ -245,20 +248,20 @@ void kill_during_raise(const std::string& kind, std::map<std::string, std::strin
     CHECK_MESSAGE(store.status == 0, store.err);
     CHECK(lasting_states(nodes.mark, nodes.dir(name)) == expected);
   };
-  (void)nodes.files.write("armed", "");
   std::unique_ptr<process> command;
   int successes = 0;
-  // The raise, and then imports until each voter has come to its sync.
+  // Imports go on until each voter has come to its sync.
   const auto next_command = [&] {
-    if (successes == 0)
-      return nodes.args("members", {"raise-level"});
     return words{"state",       "import",   nodes.files.write("filler", filler_states(successes)),
                  "--overwrite", "--voters", nodes.voters};
   };
   REQUIRE(eventually(3 * in_time, [&] {
     const auto ended = command ? command->wait(0ms) : 1;
-    if (ended == 0 && ++successes > 1 && fatal_syncs.empty())
-      return true;
+    if (ended == 0) {
+      ++successes;
+      if (fatal_syncs.empty())
+        return true;
+    }
     if (ended)
       command = nodes.mark.start(next_command());
     for (const auto& name : nodes.names) {
@@ -350,9 +353,9 @@ void check_orders_go_on(const kept_nodes& nodes, const shop_release& release) {
     CHECK(nodes.run("messages", {"--from", "dropped", "--json"}).json()["state"] == "withdrawn");
   if (release.shop == nullptr)
     return;
-  const auto host =
-    nodes.mark.start({"--role=host", "--paxtor.listen=127.0.0.1:0", "--paxtor.guardian=off"},
-                     {"PAXTOR_VOTERS=" + nodes.voters}, release.shop);
+  const auto host = nodes.mark.start(
+    {"--role=host", "--paxtor.listen=127.0.0.1:0", "--paxtor.guardian=off"},
+    {"PAXTOR_VOTERS=" + nodes.voters, "SPANS_FILE=" + nodes.files.file("spans")}, release.shop);
   const auto has_none = [&](const std::string& key, const std::string& kind) {
     const auto exported = state(nodes, "export", {"--key", key});
     return exported.status == 0 && !contains(exported.out, R"("kind":")" + kind + '"');
@@ -385,6 +388,12 @@ void check_orders_go_on(const kept_nodes& nodes, const shop_release& release) {
   CHECK(eventually(in_time, [&] {
     return has_none("matinee", "row") || state(nodes, "get", {"matinee"}).status == 1;
   }));
+
+  // The stored messages and jobs go on in their trace.
+  if (release.level >= 6)
+    CHECK(eventually(in_time, [&] {
+      return contains(nodes.files.read("spans"), "5f0c7e1a9b3d4c628e7f10a2b4c6d8e0");
+    }));
 
   // A large map takes one more row.
   CHECK(nodes.run("call", {"order", "late", "buy", R"({"event":"stadium","seat":0})"}).status == 0);
@@ -565,14 +574,86 @@ void open_shop_release(const shop_release& release, const std::string& kind,
   if (release.has_archive)
     check_archive_goes_on(nodes, stored);
   check_shop_release(nodes, release);
-  // The level stays, so that the release can still open the directories.
-  CHECK(nodes.run("status", {"--json"}).json()["level"] == release.level);
   CHECK(contains(nodes.run("history", {"finished"}).out, "true"));
   for (const auto& [name, voter] : nodes.running) {
     REQUIRE(voter->running());
     voter->kill_now();
     CHECK_FALSE(contains(voter->read_errors(100ms), "saved state aside"));
   }
+}
+
+/// Starts the voters again and again. Each start lets them sync their logs once more before they get
+/// SIGKILL, until they serve. So the kills fall at each step of the opening, the election and the raise.
+void kill_at_each_sync(const stored_cluster& stored) {
+  const auto directories = stored.directories();
+  const auto voters = paxtor::tools::address_book{}.voters({"a", "b", "c"});
+  bool has_served = false;
+  int starts = 0;
+  while (!has_served) {
+    REQUIRE(++starts < 50);
+    const marked mark;
+    std::vector<std::unique_ptr<process>> running;
+    for (const auto& [name, directory] : directories)
+      running.push_back(mark.launch({{}, "node", name, voters, directory, {"--guardian", "off"}},
+                                    fatal_sync(std::to_string(starts) + ":voter.db")));
+    REQUIRE(eventually(in_time, [&] {
+      bool has_died = false;
+      for (const auto& voter : running) {
+        const auto line = voter->read_json(0ms);
+        has_served = has_served || (line && line->value("ready", false));
+        if (const auto status = voter->wait(0ms)) {
+          REQUIRE_MESSAGE(status == 128 + SIGKILL, voter->read_errors(1s));
+          has_died = true;
+        }
+      }
+      return has_served || has_died;
+    }));
+    for (const auto& voter : running)
+      voter->kill_now();
+  }
+  // At least a promise and the entry with the level were synced, and each was fatal once.
+  CHECK(starts > 2);
+}
+
+/// `check_export` gets what each directory has by itself, before the other voters can repair it.
+void kill_during_migration(const std::string& data, const std::string& hundred,
+                           const std::function<void(const outcome&)>& check_export = {}) {
+  const stored_cluster stored{data};
+  kill_at_each_sync(stored);
+  const marked mark;
+  for (const auto& [name, directory] : stored.directories()) {
+    const auto store = mark.run({"store", "inspect", directory});
+    CHECK_MESSAGE(store.status == 0, store.err);
+    if (check_export)
+      check_export(mark.run({"state", "export", "--from", directory}));
+  }
+  const kept_nodes nodes{{}, "node", stored.directories()};
+  check_entries(nodes, hundred);
+  for (const auto* key : {"plain", "3.0", R"({"shard":2})"})
+    CHECK_MESSAGE(nodes.why(key)["holder"]["ownership"] == "strict", std::string{key});
+  CHECK(next_token(nodes, "new") > nodes.why("plain")["holder"]["token"].get<std::uint64_t>());
+  if (check_export)
+    check_export(state(nodes, "export", {}));
+}
+
+void check_stored_accounts(const outcome& exported) {
+  REQUIRE_MESSAGE(exported.status == 0, exported.err);
+  std::map<std::string, nlohmann::json> values;
+  std::istringstream lines{exported.out};
+  for (std::string line; std::getline(lines, line);)
+    if (const auto item = nlohmann::json::parse(line); item.value("kind", "") == "singleton")
+      values[item["key"]] = item.value("value", nlohmann::json{});
+  for (const auto* payer : {"alice", "carol"}) {
+    CHECK(values[payer]["cents"] == 970);
+    CHECK(values[payer]["outbox"].size() == 1);
+  }
+}
+
+void kill_during_migration(const shop_release& release, const std::string& kind) {
+  kill_during_migration(release.commit + ("-" + kind), "1e2", [](const outcome& exported) {
+    check_stored_accounts(exported);
+    check_stored_orders(exported);
+  });
 }
 
 void rebuild_from_archive(const shop_release& release) {
@@ -623,12 +704,10 @@ TEST_CASE("old data: 020fd0a6 with a snapshot") {
   open_020fd0a6("snapshot");
 }
 
-TEST_CASE("old data: 020fd0a6 survives kill -9 at each step of the raise to the newest level") {
-  // Around the log entry and the first snapshot.
-  kill_during_raise("log", {{"a", "2:voter.db"}, {"b", "3:voter.db"}, {"c", "4:voter.db"}});
+TEST_CASE("old data: 020fd0a6 survives kill -9 while its state moves to state.db") {
   // While state.db is made, before its first rows, and after them.
-  kill_during_raise("snapshot",
-                    {{"a", "1:state.db.new"}, {"b", "1:state.db-wal"}, {"c", "2:state.db-wal"}});
+  kill_at_first_state_file(
+    {{"a", "1:state.db.new"}, {"b", "1:state.db-wal"}, {"c", "2:state.db-wal"}});
 }
 
 TEST_CASE("old data: a backup of 020fd0a6") {
@@ -832,6 +911,93 @@ TEST_CASE("old data: an archive of 3f38b85a rebuilds a cluster and undoes change
   rebuild_from_archive(release_0_8);
 }
 
+TEST_CASE("old data: 30dfb33e without a snapshot") {
+  open_shop_release(release_0_9, "log");
+}
+
+TEST_CASE("old data: 30dfb33e with its state in state.db") {
+  open_shop_release(release_0_9, "snapshot", "state.db");
+}
+
+TEST_CASE("old data: 30dfb33e after kill -9 with its state in state.db-wal") {
+  open_shop_release(release_0_9, "killed", "state.db-wal");
+}
+
+TEST_CASE("old data: a backup of 30dfb33e") {
+  const stored_cluster restored{"30dfb33e", marked{}};
+  check_shop_release(kept_nodes{{}, "node", restored.directories()}, release_0_9);
+}
+
+TEST_CASE("old data: an export of 30dfb33e") {
+  const kept_nodes nodes;
+  const auto imported = state(nodes, "import", {PAXTOR_ROOT "/test/compat/data/30dfb33e.jsonl"});
+  REQUIRE_MESSAGE(imported.status == 0, imported.err);
+  check_saved_states(nodes);
+  check_orders_go_on(nodes, release_0_9);
+  check_stored_handles(nodes, false);
+  check_stored_shares(nodes);
+}
+
+TEST_CASE("old data: an archive of 30dfb33e rebuilds a cluster and undoes changes") {
+  rebuild_from_archive(release_0_9);
+}
+
+TEST_CASE("old data: 30dfb33e remembers the host that keeps crashing") {
+  for (const std::string kind : {"log", "snapshot"}) {
+    CAPTURE(kind);
+    const stored_cluster stored{"30dfb33e-" + kind};
+    const kept_nodes nodes{{"--rebalance-after", "10min"}, "node", stored.directories()};
+    const auto healthy = nodes.client("healthy", {"--listen", "127.0.0.1:0"});
+    const auto looper = nodes.client("looper", {"--listen", "127.0.0.1:0"});
+    std::string warnings;
+    CHECK(eventually(in_time, [&] {
+      warnings = nodes.run("status", {"--json"}).json()["host_warnings"].dump();
+      return contains(warnings, "looper") && contains(warnings, "keeps crashing");
+    }));
+    CHECK_MESSAGE(!contains(warnings, "healthy"), warnings);
+  }
+}
+
+TEST_CASE("old data: 19d7842 survives kill -9 at each step of its migration") {
+  kill_during_migration("19d7842-snapshot", "100");
+}
+
+TEST_CASE("old data: a24e44a survives kill -9 at each step of its migration") {
+  kill_during_migration("a24e44a-log", "1e2");
+}
+
+TEST_CASE("old data: 020fd0a6 survives kill -9 at each step of its migration") {
+  kill_during_migration("020fd0a6-log", "1e2", check_stored_accounts);
+}
+
+TEST_CASE("old data: 783e3e0f survives kill -9 at each step of its migration") {
+  kill_during_migration(release_0_3, "killed");
+}
+
+TEST_CASE("old data: 5146cf55 survives kill -9 at each step of its migration") {
+  kill_during_migration(release_0_4, "log");
+}
+
+TEST_CASE("old data: 5a0aec43 survives kill -9 at each step of its migration") {
+  kill_during_migration(release_0_5, "snapshot");
+}
+
+TEST_CASE("old data: d251aed4 survives kill -9 at each step of its migration") {
+  kill_during_migration(release_0_6, "killed");
+}
+
+TEST_CASE("old data: 66717acd survives kill -9 at each step of its migration") {
+  kill_during_migration(release_0_7, "log");
+}
+
+TEST_CASE("old data: 3f38b85a survives kill -9 at each step of its migration") {
+  kill_during_migration(release_0_8, "killed");
+}
+
+TEST_CASE("old data: 30dfb33e survives kill -9 at each step of its opening") {
+  kill_during_migration(release_0_9, "killed");
+}
+
 TEST_CASE("old data: a backup of a migrated log restores the migrated state") {
   const stored_cluster stored{"19d7842-log"};
   kept_nodes nodes{{}, "node", stored.directories()};
@@ -851,21 +1017,7 @@ TEST_CASE("old data: a backup of a migrated log restores the migrated state") {
 
 TEST_CASE("old data: the migration survives kills, and a blank voter gets the same state") {
   const stored_cluster stored{"19d7842-log"};
-  const auto seed = std::random_device{}();
-  CAPTURE(seed);
-  std::mt19937 random{seed};
-  const auto ports = paxtor::tools::free_ports(3);
-  const auto voters = "a=127.0.0.1:" + std::to_string(ports[0]) + ",b=127.0.0.1:"
-                      + std::to_string(ports[1]) + ",c=127.0.0.1:" + std::to_string(ports[2]);
-  // Each start lasts longer, so the kills fall before, into and after the migration.
-  for (unsigned most_ms = 20; most_ms < 1500; most_ms += most_ms / 2) {
-    const marked mark;
-    std::vector<std::unique_ptr<process>> running;
-    for (const auto& [name, directory] : stored.directories())
-      running.push_back(mark.start({"node", "--name", name, "--data-dir", directory, "--voters",
-                                    voters, "--guardian", "off"}));
-    std::this_thread::sleep_for(milliseconds{most_ms / 2 + random() % (most_ms / 2)});
-  }
+  kill_at_each_sync(stored);
   kept_nodes nodes{{}, "node", stored.directories()};
   check_migrated(nodes);
 

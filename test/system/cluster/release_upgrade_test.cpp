@@ -1,12 +1,20 @@
-// Rolling upgrades from real releases. test/compat/upgrade.sh builds each, and runs its test.
+// Rolling upgrades from the latest release, which test/compat/upgrade.sh builds for them.
 
+#include <csignal>
 #include <cstdlib>
 #include <filesystem>
+#include <optional>
 #include <sstream>
 
+#include <arpa/inet.h>
 #include <doctest/doctest.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
-#include "libpaxtor/registry/level.hpp"
+#include "libpaxtor/session/wire/frame.hpp"
+#include "net/links/hello.hpp"
+#include "net/transport/link.hpp"
 #include "test/system/cluster/durable_load.hpp"
 #include "test/system/cluster/sql_reader.hpp"
 #include "test/system/cluster/watched_load.hpp"
@@ -14,16 +22,23 @@
 namespace release_upgrade_test {
 
 using namespace paxtor::test;
-using paxtor::registry::newest_level;
 
 namespace {
 
+constexpr auto released_version = "0.9.0";
 constexpr auto ttl = "15s";
 
 std::string released(const std::string& program) {
   const char* folder = std::getenv("PAXTOR_RELEASE_PROGRAMS"); // NOLINT(concurrency-mt-unsafe)
   REQUIRE_MESSAGE(folder != nullptr, "run test/compat/upgrade.sh");
   return folder + ("/" + program);
+}
+
+/// For a command with little output.
+outcome run_program(const marked& mark, const std::string& program, const words& args) {
+  const auto child = mark.start(args, {}, program);
+  auto out = child->read_all(in_time);
+  return {child->wait(in_time).value_or(-1), std::move(out), child->read_errors(1s)};
 }
 
 /// A client that counts with one singleton.
@@ -33,7 +48,7 @@ public:
 
   /// Returns the count. Only a singleton that was never restarted has counted every call.
   int increment() {
-    node_->write_json({{"op", "increment"}, {"id", ++id_}, {"name", "apple"}});
+    node_->write_json({{"op", "increment"}, {"id", ++id_}, {"name", "counted"}});
     return answer(*node_, id_, in_time).value("value", -1);
   }
 
@@ -48,7 +63,10 @@ public:
   static constexpr auto cache = "1MiB";
   static constexpr int keys = 600;
 
-  explicit cold_states(const kept_nodes& nodes) : nodes_(nodes) { save_every(1); }
+  /// `importer`: the program that saves them first.
+  explicit cold_states(const kept_nodes& nodes, const std::string& importer = {}) : nodes_(nodes) {
+    save_every(1, importer);
+  }
 
   /// Changes a third of them, which is enough to make each voter write to its state.db.
   void change() { save_every(3); }
@@ -74,21 +92,8 @@ public:
     CHECK((nlohmann::json::parse(found) == nlohmann::json(saved_)));
   }
 
-  /// A leader before 0.7.0 adds no moment, and does no harm to the next one.
-  void check_archive(bool leader_is_old) const {
-    const auto file = nodes_.files.file("archive");
-    const auto result =
-      nodes_.mark.run({"state", "archive", file, "--until-current", "--voters", nodes_.voters});
-    CHECK_MESSAGE(result.status == (leader_is_old ? 1 : 0), result.err);
-    if (leader_is_old)
-      CHECK(contains(result.err, "the leader is older"));
-    else
-      CHECK(run("get", {saved_.begin()->first, "--from", file})
-            == run("get", {saved_.begin()->first}));
-  }
-
   /// The two builds take turns at adding a moment to one archive, and each reads the other's.
-  void check_shared_archive() {
+  void check_archive() {
     const auto file = nodes_.files.file("archive");
     std::string writer = released("paxtor");
     std::string reader = PAXTOR_PROGRAM;
@@ -108,7 +113,7 @@ private:
     return found;
   }
 
-  void save_every(int step) {
+  void save_every(int step, const std::string& program = {}) {
     const std::string value(2000, static_cast<char>('a' + round_));
     std::string lines;
     for (int i = round_++ % step; i < keys; i += step) {
@@ -123,7 +128,7 @@ private:
       state["value"] = value;
       lines += state.dump() + "\n";
     }
-    (void)run("import", {nodes_.files.write("cold.jsonl", lines), "--overwrite"});
+    (void)run("import", {nodes_.files.write("cold.jsonl", lines), "--overwrite"}, program);
   }
 
   [[nodiscard]] std::string run(const std::string& command, const words& rest,
@@ -146,12 +151,21 @@ private:
 /// How a voter ends before it starts with the other build.
 enum class ending : std::uint8_t { clean, killed };
 
-/// Three voters of the release, a host of the release, and clients of both builds.
+/// Three voters, a host and clients of the release. Save `cold_states` before any restart.
 class mixed_cluster {
 public:
-  /// `on_disk`: the release has a state.db, and the test saves `cold_states` before any restart.
-  explicit mixed_cluster(bool on_disk = false) : on_disk_(on_disk) {
+  /// Without `directories`, it is a new cluster.
+  explicit mixed_cluster(std::map<std::string, std::string> directories = {})
+      : nodes_{{"--ttl", ttl, "--log-level", "error", "--state-cache", cold_states::cache},
+               "demo-node",
+               std::move(directories),
+               old_} {
     load_.begin("old", old_);
+    check_progress();
+  }
+
+  void add_new_clients() {
+    new_counter_.emplace(nodes_.client("new-counter"));
     load_.begin("new", PAXTOR_BENCH);
     check_progress();
   }
@@ -175,44 +189,21 @@ public:
   [[nodiscard]] nlohmann::json status() const { return run("status", {"--json"}).json(); }
   [[nodiscard]] const kept_nodes& nodes() const { return nodes_; }
 
-  [[nodiscard]] outcome save_snapshot(const std::string& file) const {
-    return nodes_.mark.run({"snapshot", "save", file, "--voters", nodes_.voters, "--ttl", ttl});
-  }
-
   /// Runs a command of the release.
-  [[nodiscard]] int run_released(const std::string& command, const words& args) const {
-    return nodes_.mark.start(nodes_.args(command, args), {}, released("paxtor"))
-      ->wait(in_time)
-      .value_or(-1);
+  [[nodiscard]] outcome run_released(const std::string& command, const words& args) const {
+    return run_program(nodes_.mark, released("paxtor"), nodes_.args(command, args));
   }
 
   void check_progress() {
     load_.await_progress();
     CHECK(old_counter_.increment() == ++counted_);
-    CHECK(new_counter_.increment() == ++counted_);
-  }
-
-  /// Starts the release on the directory of a voter. Returns what it says as it ends.
-  [[nodiscard]] std::string try_to_go_back(const std::string& name) {
-    stop(name);
-    nodes_.begin(name, old_);
-    CHECK(nodes_.running[name]->wait(in_time).value_or(0) != 0);
-    auto said = nodes_.running[name]->read_errors(1s) + nodes_.running[name]->read_all(1s);
-    nodes_.begin(name, PAXTOR_BENCH);
-    nodes_.wait_ready(name);
-    return said;
+    if (new_counter_)
+      CHECK(new_counter_->increment() == ++counted_);
   }
 
   void check_load() { load_.check(); }
 
 private:
-  [[nodiscard]] words voter_flags() const {
-    words flags{"--ttl", ttl, "--log-level", "error"};
-    if (on_disk_)
-      flags.insert(flags.end(), {"--state-cache", cold_states::cache});
-    return flags;
-  }
-
   void stop(const std::string& name, ending how = ending::clean) {
     auto& voter = *nodes_.running[name];
     if (how == ending::killed) {
@@ -229,8 +220,6 @@ private:
 
   /// The build that starts next must find the stopped voter's state on disk, and intact.
   void check_directory(const std::string& name, const std::string& program, ending how) const {
-    if (!on_disk_)
-      return;
     const auto inspect =
       nodes_.mark.start({"store", "inspect", nodes_.dir(name), "--json"}, {}, program);
     auto store = nlohmann::json::parse(inspect->read_all(in_time), nullptr, false);
@@ -246,12 +235,11 @@ private:
     check_progress();
   }
 
-  bool on_disk_;
   std::string old_ = released("paxtor-bench");
-  kept_nodes nodes_{voter_flags(), "demo-node", {}, old_};
+  kept_nodes nodes_;
   std::unique_ptr<process> host_ = nodes_.client("host", {"--listen", "127.0.0.1:0"}, old_);
   counting_client old_counter_{nodes_.client("old-counter", {}, old_)};
-  counting_client new_counter_{nodes_.client("new-counter")};
+  std::optional<counting_client> new_counter_;
   int counted_ = 0;
   watched_load load_{nodes_, ttl};
 };
@@ -338,26 +326,8 @@ private:
   durable_load load_{nodes_};
 };
 
-/// Raises the level from `level`, which the release has. The release's clients go on working.
-void check_raise(mixed_cluster& cluster, std::uint64_t level) {
-  CHECK(cluster.status()["level"] == level);
-  CHECK(cluster.run("members", {"raise-level"}).status == 0);
-  CHECK(cluster.status()["level"] == newest_level);
-  cluster.check_progress();
-  CHECK(cluster.run_released("lock", {"by-the-release", "--", "true"}) == 0);
-  CHECK(cluster.run_released("status", {}) == 0);
-  if (newest_level == level)
-    return;
-  const auto said = cluster.try_to_go_back("c");
-  // 0.1.0 cannot name the cause if a peer's snapshot is the first thing of the new level it meets.
-  const bool has_met_snapshot = level == 0 && contains(said, "invariant I22: readable");
-  CHECK_MESSAGE((contains(said, "version of paxtor") || has_met_snapshot), said);
-  cluster.check_progress();
-}
-
 /// Returns to the release, and upgrades again.
-void go_back_and_forth(
-  mixed_cluster& cluster, const std::function<void()>& while_back = [] {}) {
+void go_back_and_forth(mixed_cluster& cluster, const std::function<void()>& while_back) {
   // Each change of the voters makes a snapshot, which the release must read as well.
   REQUIRE(cluster.run("members", {"remove", "c"}).status == 0);
   REQUIRE(cluster.run("members", {"add", "c"}).status == 0);
@@ -368,20 +338,76 @@ void go_back_and_forth(
     cluster.upgrade(name);
 }
 
-/// `level`: the newest feature level of the release. `has_archive`: it has `state archive`.
-void upgrade_with_state_on_disk(const std::string& version, std::uint64_t level,
-                                bool has_archive = false) {
-  mixed_cluster cluster{true};
+/// Calls the last of the voters as a client whose build has this newest level. Returns the refusal,
+/// or nothing if the voter says hello.
+std::optional<std::string> refusal_of(const std::string& voters, std::uint64_t newest_level) {
+  namespace net = paxtor::net;
+  namespace session = paxtor::session;
+  session::hello_frame hello;
+  hello.cluster_name = "paxtor";
+  hello.node_name = "level-" + std::to_string(newest_level);
+  hello.node = net::make_node_id(hello.node_name, 7);
+  hello.ttl_us = 3'000'000;
+  hello.newest_level = newest_level;
+
+  sockaddr_in voter{};
+  voter.sin_family = AF_INET;
+  voter.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  voter.sin_port =
+    htons(static_cast<std::uint16_t>(std::stoi(voters.substr(voters.rfind(':') + 1))));
+  const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  const std::shared_ptr<void> closer{nullptr, [fd](void*) { ::close(fd); }};
+  const timeval patience{in_time / 1s, 0};
+  REQUIRE(::setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience)) == 0);
+  REQUIRE(::connect(fd, reinterpret_cast<sockaddr*>(&voter), sizeof(voter)) == 0);
+  const auto say = [fd](const std::string& bytes) {
+    REQUIRE(::send(fd, bytes.data(), bytes.size(), MSG_NOSIGNAL) == std::ssize(bytes));
+  };
+  char byte = 0;
+  say(net::words_of(net::node_preamble, hello.node.value));
+  REQUIRE(::recv(fd, &byte, 1, 0) == 1);
+  REQUIRE(byte == net::welcome);
+  say(net::framed(net::mailbox::hub, session::encode_frame(hello)));
+
+  net::frame_reader reader;
+  auto to = net::mailbox::none;
+  std::string bytes;
+  while (reader.next(to, bytes) != net::frame_reader::outcome::frame || to != net::mailbox::hub) {
+    REQUIRE(::recv(fd, &byte, 1, 0) == 1);
+    reader.add({&byte, 1});
+  }
+  session::frame reply;
+  REQUIRE((session::decode_frame(bytes, reply) == session::frame_error::none));
+  if (const auto* refusal = std::get_if<session::refuse_frame>(&reply))
+    return refusal->why;
+  CHECK(std::holds_alternative<session::hello_frame>(reply));
+  return std::nullopt;
+}
+
+} // namespace
+
+TEST_CASE("release upgrade: a node of 0.8.0 is refused, and told what to do") {
+  three_nodes nodes;
+  CHECK_FALSE(refusal_of(nodes.voters(), 6));
+  const auto refusal = refusal_of(nodes.voters(), 5).value_or("");
+  CHECK(nodes.run("lock", {"after", "--", "true"}).status == 0);
+  nodes.node("c").signal(SIGTERM);
+  for (const auto& text : {refusal, nodes.node("c").read_errors(in_time)})
+    for (const auto* part : {"level-5", "older than 0.9.0", "upgrade all nodes to 0.9.0 first"})
+      CHECK_MESSAGE(contains(text, part), text);
+}
+
+TEST_CASE("release upgrade: under load, node by node, back and forth" * doctest::skip()) {
+  mixed_cluster cluster;
+  cluster.add_new_clients();
   cold_states states{cluster.nodes()};
   mixed_hosts hosts{cluster.nodes()};
   const auto& voters = cluster.nodes().names;
   // Each build reads what the other has written, and then writes for the other to read.
   const auto check_and_change = [&] {
     states.check();
-    if (level >= paxtor::registry::feed_level)
-      states.check_mirror();
-    if (has_archive)
-      states.check_shared_archive();
+    states.check_mirror();
+    states.check_archive();
     states.change();
     hosts.check_moves();
   };
@@ -389,24 +415,21 @@ void upgrade_with_state_on_disk(const std::string& version, std::uint64_t level,
 
   cluster.upgrade("a");
   const auto versions = cluster.status()["versions"];
-  CHECK(versions["a"] != version);
+  CHECK(versions["a"] != released_version);
   const auto own_version = cluster.nodes().mark.run({"--version"}).out;
   CHECK(own_version.starts_with("paxtor " + versions["a"].get<std::string>() + " "));
-  CHECK(versions["b"] == version);
+  CHECK(versions["b"] == released_version);
   // Each build leads voters of the other.
   for (const auto* leader : {"b", "a"}) {
     REQUIRE(cluster.run("members", {"move-leader", leader}).status == 0);
     cluster.check_progress();
-    if (has_archive)
-      states.check_shared_archive();
-    else if (level >= paxtor::registry::feed_level)
-      states.check_archive(std::string_view{leader} == "b");
+    states.check_archive();
     states.change();
     hosts.check_moves();
   }
   for (const auto* name : {"b", "c"}) {
     cluster.upgrade(name);
-    CHECK(cluster.run_released("lock", {"by-the-release", "--", "true"}) == 0);
+    CHECK(cluster.run_released("lock", {"by-the-release", "--", "true"}).status == 0);
   }
   check_and_change();
   hosts.check_crashes();
@@ -436,7 +459,6 @@ void upgrade_with_state_on_disk(const std::string& version, std::uint64_t level,
   }
   check_and_change();
 
-  check_raise(cluster, level);
   // A clean stop shows what each voter has logged since its last start.
   for (const auto& name : voters)
     cluster.upgrade(name);
@@ -445,79 +467,82 @@ void upgrade_with_state_on_disk(const std::string& version, std::uint64_t level,
   cluster.check_load();
 }
 
-} // namespace
-
-TEST_CASE("release upgrade: from a24e44a" * doctest::skip()) {
-  mixed_cluster cluster;
+TEST_CASE("release upgrade: a cluster that was never raised ends at level 6" * doctest::skip()) {
   const scratch files;
-  const auto saved = cluster.save_snapshot(files.file("backup"));
-  CHECK(saved.status == 1);
-  CHECK(contains(saved.err, "upgrade all voters"));
-  for (const auto& name : cluster.nodes().names) {
-    CHECK(cluster.run("members", {"raise-level"}).status == 1);
+  const std::string data = PAXTOR_ROOT "/test/compat/data/3f38b85a-snapshot.tar.xz";
+  REQUIRE(process{{"tar", "-xf", data, "-C", files.file(".")}}.wait(in_time) == 0);
+  mixed_cluster cluster{{{"a", files.file("a")}, {"b", files.file("b")}, {"c", files.file("c")}}};
+  const cold_states states{cluster.nodes(), released("paxtor")};
+  const auto level = [&] { return cluster.run_released("status", {"--json"}).json()["level"]; };
+  // The release leads for as long as it can.
+  REQUIRE(cluster.run_released("members", {"move-leader", "c"}).status == 0);
+  CHECK(level() == 5);
+  for (const auto& name : cluster.nodes().names)
     cluster.upgrade(name);
-    CHECK(cluster.run_released("lock", {"by-the-release", "--", "true"}) == 0);
-    const auto versions = cluster.status()["versions"];
-    CHECK(versions[name] != "0.1.0");
-    CHECK(versions["host"] == "0.1.0");
-  }
-  go_back_and_forth(cluster);
-  check_raise(cluster, 0);
+  CHECK(level() == 6);
+  cluster.add_new_clients();
+  // The release has this level too.
+  cluster.downgrade("a");
+  states.check();
+  CHECK(cluster.nodes().why("plain")["holder"]["ownership"] == "strict");
   cluster.check_load();
 }
 
-TEST_CASE("release upgrade: from 020fd0a6" * doctest::skip()) {
-  constexpr std::uint64_t level = 1;
-  mixed_cluster cluster;
-  mixed_hosts hosts{cluster.nodes()};
-  hosts.check_moves();
-
-  cluster.upgrade("a");
-  const auto versions = cluster.status()["versions"];
-  CHECK(versions["a"] != "0.2.0");
-  CHECK(versions["b"] == "0.2.0");
-  // Each build leads voters of the other.
-  for (const auto* leader : {"b", "a"}) {
-    REQUIRE(cluster.run("members", {"move-leader", leader}).status == 0);
-    cluster.check_progress();
-    hosts.check_moves();
+TEST_CASE("release upgrade: with the release's certificates" * doctest::skip()) {
+  const scratch files;
+  const marked mark;
+  const words names{"a", "b", "c"};
+  const auto old_program = released("paxtor");
+  const auto voters = paxtor::tools::address_book{}.voters(names);
+  for (auto args :
+       {words{"certs", "authority", "--voters", voters},
+        words{"certs", "issue", "operator", "olga"}, words{"certs", "issue", "client", "jobs"}}) {
+    args.insert(args.end(), {"--dir", files.file("certs")});
+    const auto issued = run_program(mark, old_program, args);
+    REQUIRE_MESSAGE(issued.status == 0, issued.err);
   }
-  for (const auto* name : {"b", "c"}) {
-    CHECK(cluster.run("members", {"raise-level"}).status == (newest_level > level ? 1 : 0));
-    cluster.upgrade(name);
-    CHECK(cluster.run_released("lock", {"by-the-release", "--", "true"}) == 0);
+  const auto as = [&](const std::string& name, words args) {
+    args.insert(args.begin() + 1,
+                {"--config", files.file("certs/" + name + "/paxtor.json"), "--ttl", ttl});
+    return args;
+  };
+  std::map<std::string, std::unique_ptr<process>> running;
+  const auto begin = [&](const std::string& name, const std::string& program) {
+    running[name] =
+      mark.start(as(name, {"node", "--json", "--data-dir", files.file(name)}), {}, program);
+  };
+  for (const auto& name : names)
+    begin(name, old_program);
+  for (const auto& name : names)
+    await_ready(*running[name], name, in_time);
+
+  // A holder of each build.
+  std::map<std::string, std::unique_ptr<process>> holders;
+  const std::map<std::string, std::string> programs{{"old", old_program}, {"new", PAXTOR_PROGRAM}};
+  std::map<std::string, std::string> tokens;
+  for (const auto& [key, program] : programs) {
+    holders[key] = mark.start(
+      as("jobs", {"lock", key, "--", "sh", "-c", "echo $PAXTOR_TOKEN; exec cat"}), {}, program);
+    tokens[key] = holders[key]->read_line(in_time).value_or("none");
   }
-  hosts.check_crashes();
-  go_back_and_forth(cluster, [&] { hosts.check_moves(); });
-  check_raise(cluster, level);
-  hosts.check_crashes();
-  hosts.check_moves();
-  hosts.check_load();
-  cluster.check_load();
-}
-
-TEST_CASE("release upgrade: from 783e3e0f" * doctest::skip()) {
-  upgrade_with_state_on_disk("0.3.0", 2);
-}
-
-TEST_CASE("release upgrade: from 5146cf55" * doctest::skip()) {
-  upgrade_with_state_on_disk("0.4.0", 3);
-}
-
-TEST_CASE("release upgrade: from 5a0aec43" * doctest::skip()) {
-  upgrade_with_state_on_disk("0.5.0", 3);
-}
-
-TEST_CASE("release upgrade: from d251aed4" * doctest::skip()) {
-  upgrade_with_state_on_disk("0.6.0", 4);
-}
-
-TEST_CASE("release upgrade: from 66717acd" * doctest::skip()) {
-  upgrade_with_state_on_disk("0.7.0", 4, true);
-}
-
-TEST_CASE("release upgrade: from 3f38b85a" * doctest::skip()) {
-  upgrade_with_state_on_disk("0.8.0", 5, true);
+  for (const auto& next : {programs.at("new"), old_program}) {
+    for (const auto& name : names) {
+      running[name]->signal(SIGTERM);
+      REQUIRE(running[name]->wait(in_time) == 0);
+      begin(name, next);
+      await_ready(*running[name], name, in_time);
+      for (const auto& [key, program] : programs) {
+        const auto moved = run_program(mark, program, as("olga", {"members", "move-leader", name}));
+        CHECK_MESSAGE(moved.status == 0, moved.err);
+        auto why = run_program(mark, program, as("jobs", {"why", key, "--json"})).json();
+        CHECK(why["holder"]["token"].dump() == tokens[key]);
+      }
+    }
+  }
+  for (const auto& [key, holder] : holders) {
+    holder->close_stdin();
+    CHECK(holder->wait(in_time) == 0);
+  }
 }
 
 } // namespace release_upgrade_test
