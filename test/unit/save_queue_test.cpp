@@ -14,7 +14,6 @@ struct durable_world : node_world {
   explicit durable_world(save_limits limits = {}) : node_world(0) {
     add("n0", {"account", registry::schema_tag("account", 1)}, limits);
     join_all();
-    apply(registry::set_level{registry::newest_level, machine.epoch()});
   }
 
   save_queue& queue() { return members[0].core.saves(); }
