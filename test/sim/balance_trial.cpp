@@ -80,7 +80,7 @@ void balance_trial::check_share_of(const std::string& host) {
   const auto& state = log().state();
   const auto members = state.ask(registry::query_members{}).members;
   const auto full = std::ranges::find(members, host, &node_report::node);
-  if (all_.judge.closed() || state.balance().is_halted() || full == members.end()
+  if (all_.judge.closed() || full == members.end()
       || std::ranges::any_of(members, &node_report::drained))
     return;
   ++all_.counts.balance_trials;

@@ -89,7 +89,7 @@ private:
 
   void work(old_node& node) {
     const auto kind = random_.below(100);
-    if (kind < 45)
+    if (kind < 45 || node.actors == 0)
       acquire(node);
     else if (kind < 65)
       put(node);
@@ -97,8 +97,7 @@ private:
       start_singleton(node);
     else if (kind < 98)
       (void)submit(registry::owner_exited{node.next_origin(), node.session,
-                                          local_actor_id{1 + random_.below(node.actors + 1)},
-                                          "done"});
+                                          local_actor_id{random_.between(1, node.actors)}, "done"});
     else
       (void)submit(registry::expire_session{node.session, epoch_});
   }
