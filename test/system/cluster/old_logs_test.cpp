@@ -46,6 +46,9 @@ const std::map<std::string, std::string> pinned_digests{
   {"3f38b85a-killed", "654bd80f8c0ce2258a668397"},
   {"3f38b85a-log", "1fb6b4eef487224f6c02c8bc"},
   {"3f38b85a-snapshot", "98bbf039f84e0e17b7c4c205"},
+  {"30dfb33e-killed", "be869aebe4c765b65baaa008"},
+  {"30dfb33e-log", "82fbdce849dc0c5407f128d7"},
+  {"30dfb33e-snapshot", "7725a21af7adb3a5522d9675"},
 };
 
 /// The level that was the newest when the digests were computed.
