@@ -135,10 +135,13 @@ TEST_CASE("a host that cannot start it: the error reaches who asked") {
   x.join_all();
   auto id = x.at(0).resolve(x.now, key("apple"), counter());
   x.settle();
-  for (std::size_t i = 0; i < 2; ++i)
-    for (auto& order : x.notices<registry::start_singleton>(i))
-      x.at(i).start_failed(x.now, order.name, order.grant, "no such file");
-  x.settle();
+  for (int attempt = 0; attempt < 2; ++attempt) { // R5: each host is tried.
+    CHECK_FALSE(x.ended<failed>(0, id));
+    for (std::size_t i = 0; i < 2; ++i)
+      for (auto& order : x.notices<registry::start_singleton>(i))
+        x.at(i).start_failed(x.now, order.name, order.grant, "no such file");
+    x.settle();
+  }
   REQUIRE(x.ended<failed>(0, id));
   CHECK(x.ended<failed>(0, id)->code == errc::start_failed);
   CHECK(x.ended<failed>(0, id)->detail.find("no such file") != std::string::npos);
@@ -342,7 +345,7 @@ TEST_CASE("a name that is forgotten brings no more news") {
   start_all(x);
   auto where = x.ended<located>(0, id)->where;
   x.at(0).forget(x.now, key("apple"));
-  x.settle();
+  x.run(used_names::forget_delay);
   CHECK(x.logged<registry::forget>() == 1);
   auto told = x.notices<name_moved>(0).size();
   x.at(*host_of(x, where.grant)).singleton_exited(x.now, key("apple"), where.grant, false, "done");

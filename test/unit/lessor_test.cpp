@@ -80,7 +80,10 @@ TEST_CASE("S2: no renewal is answered before the own epoch is applied") {
   x.apply({registry::epoch_began{ballot{1, voter_id{2}}}});
   CHECK(x.keeper.take_output().send.empty());
   x.apply({registry::epoch_began{x.at}});
-  CHECK(all<renewed>(x.keeper.take_output()).size() == 1);
+  const auto told = all<renewed>(x.keeper.take_output());
+  REQUIRE(told.size() == 2);
+  CHECK(told[0].n == 0); // S7
+  CHECK(told[1].n == 1);
 }
 
 TEST_CASE("S2: none while an expire is in flight, and the node hears that it is over") {
@@ -193,6 +196,7 @@ TEST_CASE("who does not lead says who does, and lost leadership voids what waits
   CHECK(hints[0].leader == voter_id{3});
   x.at.round = 10;
   x.lead();
+  (void)x.keeper.take_output(); // S7: the announcement.
   CHECK(x.confirm(out.confirms.at(0)).send.empty());
 }
 
@@ -515,7 +519,8 @@ TEST_CASE("a leader that steps down tells all who wait, and answers none of them
   CHECK(all<not_leading>(x.keeper.take_output()).size() == 2);
   x.lead();
   const auto out = x.keeper.take_output();
-  CHECK(all<renewed>(out).empty());
+  REQUIRE(all<renewed>(out).size() == 1);
+  CHECK(all<renewed>(out).front().n == 0); // S7: the announcement.
   CHECK(out.confirms.empty());
 }
 

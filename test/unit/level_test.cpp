@@ -164,7 +164,7 @@ TEST_CASE("V3: a majority is enough to raise an old level, and locks and tokens 
   for (std::uint64_t level = 0; level < served; ++level) {
     CAPTURE(level);
     registry::test::world old{level};
-    REQUIRE(old.lock(old.join("n"), 1, {"k"}).code == registry::status::ok);
+    REQUIRE(old.lock(old.join("n"), 1, {"k"}).code == registry::status::granted);
     membership_world cluster{{}, &old.reg, {c}};
     REQUIRE(cluster.until([&] { return standing_of(cluster).level == served; }));
     const auto& state = cluster.at(cluster.leader().value_or(a)).machine();

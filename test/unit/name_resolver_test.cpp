@@ -396,7 +396,7 @@ TEST_CASE("a host that could not be reached is looked for again when its link is
   f.linked = false;
   f.send();
   CHECK(f.searches == std::vector{node_of(1)});
-  f.run(3s);
+  f.run(2 * lease_options{}.ttl + 1s);
   CHECK(f.one->refused == std::vector{errc::not_delivered});
   // It can be reached after all,
   f.linked = true;
@@ -605,7 +605,7 @@ TEST_CASE("messages wait for a link for a bounded time, and each outage is warne
   for (std::size_t outage = 1; outage <= 2; ++outage) {
     f.names->looked_for(node_of(1), "connection refused");
     CHECK(f.one->refused.empty());
-    CHECK(f.wake() == 2s);
+    CHECK(f.wake() == 2 * lease_options{}.ttl);
     CHECK(f.one->refused.size() == 1);
     // Later messages of the same outage do not wait.
     f.one->messages = 1;
