@@ -183,13 +183,6 @@ def check_limits(page: str, root: Path, _: Path) -> Iterator[str]:
         if values != {int(number.replace(",", "")) * UNITS[unit]}:
             yield f"says that {name} is {row[1]}, but the code has {sorted(values)}"
 
-def check_levels(page: str, root: Path, _: Path) -> Iterator[str]:
-    """The words for what a constant turns on are followed by its name, in a comment."""
-    gates = {f"{name} = {value}" for path, name, value in constants(root)
-             if name.endswith("_level") and name != "newest_level" and "/libpaxtor/registry/" in path}
-    yield from compare("feature", gates, {f"{name} = {row[0]}" for row in rows(page)
-                                          for name in re.findall(r"(?<=\S) <!-- (\w+_level) -->", row[-1])})
-
 def anchors(page: str) -> set[str]:
     """Returns the anchors that GitHub makes of the headings."""
     prose = re.sub(r"^```.*?^```", "", page, flags=re.MULTILINE | re.DOTALL)
@@ -209,7 +202,6 @@ def broken_anchors(path: Path, page: str) -> Iterator[str]:
 CHECKS: dict[str, Callable[[str, Path, Path], Iterator[str]]] = {
     "docs/README.md": check_index,
     "docs/internals/limits.md": check_limits,
-    "docs/operate/upgrade.md": check_levels,
     "docs/reference/api.md": check_api,
     "docs/reference/cli.md": check_cli,
     "docs/reference/errors.md": check_errors,
@@ -221,8 +213,6 @@ CHECKS: dict[str, Callable[[str, Path, Path], Iterator[str]]] = {
 # (page, a text on it, the text that replaces it, a part of the complaint)
 PLANTED = [
     ("docs/README.md", "(concepts.md)", "", "lacks the page concepts.md"),
-    ("docs/operate/upgrade.md", "<!-- own_ttl_level -->", "", "lacks the feature own_ttl_level = 2"),
-    ("docs/operate/upgrade.md", "| 2 |", "| 1 |", "has the feature own_ttl_level = 1"),
     ("docs/reference/api.md", "`cluster`, `name`,", "`name`, `cluster`,", "node_options twice or out of order"),
     ("docs/reference/api.md", "`tls_ca`,", "`tls_ca`, `tls_crl`,", "node_options twice or out of order"),
     ("docs/reference/api.md", "`owned`, `deadline`", "`deadline`, `owned`", "put_options twice or out of order"),

@@ -180,6 +180,13 @@ void configure(caf::actor_system_config& config, paxtor::node_options& options) 
   };
   paxtor::add_durable_type(config, "depot", make_depot);
   paxtor::add_durable_type(config, "payer", payer);
+  const auto make_till = [](paxtor::durable<int>* self) -> caf::behavior {
+    return {[self](caf::add_atom, int cents) { return self->edit() += cents; }};
+  };
+  paxtor::add_durable_type(config, "till", make_till,
+                           {.calls = {{"pay", paxtor::json_call<int(caf::add_atom, int)>}},
+                            .ignore_unknown_fields = true,
+                            .call_key_prefix = "till/"});
 #ifdef CAF_VERSION_MAJOR
   paxtor::add_actor_type(config, "exporter", exporter);
 #endif

@@ -29,9 +29,8 @@ CONTENTS = ROOT / "docs/README.md"
 HEADERS = ROOT / "libpaxtor/include/paxtor"  # A link to this folder leads to the C++ reference.
 REFERENCE = "cpp/index.html"
 IMAGES = {".png", ".jpg", ".svg"}
-# The search puts pages for contributors, and those about earlier releases, behind the others.
-RANKED_LOW = ("docs/internals/", "CONTRIBUTING", "CHANGELOG", "docs/operate/upgrade-notes",
-              "docs/reference/compatibility")
+# The search puts pages for contributors, and the changelog, behind the others.
+RANKED_LOW = ("docs/internals/", "CONTRIBUTING", "CHANGELOG")
 
 log = logging.getLogger("mkdocs.paxtor")
 parsed: dict[str, list[Any]] = {}  # The tokens of each page, by its path in the site.
