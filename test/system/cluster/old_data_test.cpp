@@ -88,8 +88,9 @@ private:
 };
 
 std::string value_of(const kept_nodes& nodes, const std::string& key) {
-  auto text = nodes.run("get", {"kinds", key}).out;
-  return text.substr(0, text.find('\n'));
+  const auto got = nodes.run("get", {"kinds", key});
+  CHECK_MESSAGE(got.status == 0, got.err);
+  return got.out.substr(0, got.out.find('\n'));
 }
 
 std::uint64_t next_token(const kept_nodes& nodes, const std::string& key) {
@@ -582,8 +583,8 @@ void open_shop_release(const shop_release& release, const std::string& kind,
   }
 }
 
-/// Starts the voters again and again. Each start lets them sync their logs once more before they get
-/// SIGKILL, until they serve. So the kills fall at each step of the opening, the election and the raise.
+/// Starts the voters again and again. Each start lets them sync their logs once more before they
+/// get SIGKILL, until they serve. So the kills fall into the opening, the election and the raise.
 void kill_at_each_sync(const stored_cluster& stored) {
   const auto directories = stored.directories();
   const auto voters = paxtor::tools::address_book{}.voters({"a", "b", "c"});
