@@ -171,14 +171,15 @@ public:
   std::uint64_t backlog_bytes() const override { return stream_.backlog_bytes(); }
 
   void flush() override {
-    // The first frame is the handshake, and CAF writes that of the calling side.
-    if (!stream_.wr_buf().empty() && !std::exchange(has_greeted_, true))
-      finish_handshake(stream_.wr_buf());
+    greet();
     stream_.flush(this);
     stream_.refill();
   }
 
-  void try_to_write() override { stream_.try_to_write(); }
+  void try_to_write() override {
+    greet();
+    stream_.try_to_write();
+  }
 
   void add_to_loop() override { stream_.activate(this); }
   void remove_from_loop() override { stream_.passivate(); }
@@ -201,6 +202,13 @@ public:
   [[nodiscard]] std::uint64_t id() const { return ticket_.id(); }
 
 private:
+  /// Call it before each write. The first frame is the handshake, and CAF writes that of the
+  /// calling side.
+  void greet() {
+    if (!stream_.wr_buf().empty() && !std::exchange(has_greeted_, true))
+      finish_handshake(stream_.wr_buf());
+  }
+
   /// Some frames cannot be refused: errors, the protocol's, and those that a relay passes on. If
   /// they alone take half of the reserve, the peer has asked for more than it reads.
   void cut_if_memory_ends() {
