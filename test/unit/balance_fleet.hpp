@@ -53,6 +53,8 @@ struct fleet : cluster_world {
 
   void add(const std::string& name, host_setup setup = {}) {
     setup.types.push_back(schema_tag("job", setup.schema));
+    setup.labels.emplace(version_label, "0.9.0");
+    setup.labels.emplace(needs_probe_label, "yes");
     nodes[name] = node_id{next_node++};
     hosts[name] =
       ask(open_session{

@@ -147,10 +147,19 @@ TEST_CASE_FIXTURE(fleet, "R22: the leader waits for calm hosts, evens them out, 
 
 TEST_CASE_FIXTURE(fleet, "R22: slow moves hold up the next ones, also under a new leader") {
   scale_out(100);
-  lead(2 * calm, false);
+  // h1 hands each key over at once, and h2 starts none.
+  const auto lead_slow_starts = [this](paxtor::duration time) {
+    const auto source = hosts.at("h1");
+    for (const auto end = now + time; now < end;) {
+      lead(balancer::step_every, false);
+      for (auto& done = obeyed[source]; done < told[source].size();)
+        obey("h1", source, effect{told[source][done++]});
+    }
+  };
+  lead_slow_starts(2 * calm);
   REQUIRE(reg.restore(reg.image()));
   leader = balancer{calm};
-  lead(5 * calm, false);
+  lead_slow_starts(5 * calm);
   CHECK(moved.size() == balancer::max_moving);
   CHECK(warns("slow moves"));
   settle();

@@ -120,7 +120,7 @@ TEST_CASE_FIXTURE(fleet, "R22: other keys move at once in place of those that de
 }
 
 TEST_CASE_FIXTURE(fleet, "R22: offers that wait for a backlog hold up no others") {
-  add("h1", {.labels = {{version_label, "0.9.0"}}});
+  add("h1");
   start("k", 120);
   add("h2");
   apply(next_plan());

@@ -59,7 +59,7 @@ struct reported_voters {
   membership members{a, {}, 2};
 };
 
-/// A snapshot at level 2 that has one cell, and all of its cells in its image.
+/// A snapshot that has one cell, and all of its cells in its image.
 paxos::write_snapshot snapshot_at(std::uint64_t upto, const paxos::configuration& voters) {
   registry::test::cluster_world real{0};
   registry::save cmd{real.from(real.caller), state_kind::lock, term::from_canonical("7")};
@@ -258,15 +258,17 @@ TEST_CASE("D6: a voter tells its checksum, and stops if the others have another"
 TEST_CASE("D6: a voter notes its checksum at the entries at which the others do") {
   stored_applier voter;
   voter.run(0ms);
-  for (auto next = slot{11}; voter.log.applied().value <= state_comparison::note_every;
-       next = next.next()) {
+  constexpr auto every = state_comparison::note_every;
+  const auto noted = (voter.log.applied().value / every + 1) * every;
+  for (auto next = slot{11}; voter.log.applied().value <= noted; next = next.next()) {
     const auto noops = paxos::make_batch(std::vector<paxos::entry>(500));
     voter.log.step(voter.now, b, paxos::learned_values{next, {noops}, next});
     voter.run(0ms);
   }
   for (const auto other : {b, c})
-    voter.log.step(voter.now, other, checksum_at(state_comparison::note_every, 0));
-  CHECK_THROWS_WITH_AS(voter.run(5s), doctest::Contains("entry 4096"), registry::cell_damage);
+    voter.log.step(voter.now, other, checksum_at(noted, 0));
+  const auto entry = "entry " + std::to_string(noted);
+  CHECK_THROWS_WITH_AS(voter.run(5s), doctest::Contains(entry.c_str()), registry::cell_damage);
 }
 
 TEST_CASE("D6: a voter scrubs once an hour, unless it is the only voter") {
