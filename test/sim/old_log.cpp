@@ -11,6 +11,7 @@
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/paxos/batches.hpp"
+#include "libpaxtor/paxos/formation.hpp"
 #include "libpaxtor/session/voter/replay.hpp"
 #include "test/sim/guardian.hpp"
 #include "test/sim/process.hpp"
@@ -162,11 +163,12 @@ paxos::write_snapshot old_snapshot(const std::vector<paxos::batch>& slots, slot 
 
 /// Runs that join have no stores at first.
 void form_old_stores(sim_context& all, const process_list& processes, generator random) {
-  paxos::write_formation formation{random.make_id<cluster_id>(), {}, true};
+  paxos::write_formation formation{{}, {}, true};
   for (process_number i = 0; i < all.how.voters; ++i) {
     processes[i]->give_store(random.make_id<voter_id>());
     formation.voters.members.push_back({processes[i]->store_id(), node_name(i), address_of(i)});
   }
+  formation.cluster = paxos::cluster_of(formation.voters);
   for (process_number i = 0; i < all.how.voters; ++i) {
     processes[i]->had_stored({{}, {formation}});
     // The first releases have noted no level.
