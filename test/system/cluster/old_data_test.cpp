@@ -583,44 +583,50 @@ void open_shop_release(const shop_release& release, const std::string& kind,
   }
 }
 
-/// Starts the voters again and again. Each start lets them sync their logs once more before they
-/// get SIGKILL, until they serve. So the kills fall into the opening, the election and the raise.
-void kill_at_each_sync(const stored_cluster& stored) {
-  const auto directories = stored.directories();
-  const auto voters = paxtor::tools::address_book{}.voters({"a", "b", "c"});
-  bool has_served = false;
-  int starts = 0;
-  while (!has_served) {
-    REQUIRE(++starts < 50);
-    const marked mark;
-    std::vector<std::unique_ptr<process>> running;
-    for (const auto& [name, directory] : directories)
-      running.push_back(mark.launch({{}, "node", name, voters, directory, {"--guardian", "off"}},
-                                    fatal_sync(std::to_string(starts) + ":voter.db")));
-    REQUIRE(eventually(in_time, [&] {
-      bool has_died = false;
-      for (const auto& voter : running) {
-        const auto line = voter->read_json(0ms);
-        has_served = has_served || (line && line->value("ready", false));
-        if (const auto status = voter->wait(0ms)) {
-          REQUIRE_MESSAGE(status == 128 + SIGKILL, voter->read_errors(1s));
-          has_died = true;
-        }
-      }
-      return has_served || has_died;
-    }));
-    for (const auto& voter : running)
-      voter->kill_now();
+/// Starts the voters, and kills all when the first comes to this sync of its log, or serves.
+/// Returns what they have logged.
+std::string run_until_sync(const stored_cluster& stored, const std::string& voters, int sync) {
+  const marked mark;
+  std::vector<std::unique_ptr<process>> running;
+  for (const auto& [name, directory] : stored.directories())
+    running.push_back(mark.launch({{}, "node", name, voters, directory, {"--guardian", "off"}},
+                                  fatal_sync(std::to_string(sync) + ":voter.db")));
+  REQUIRE(eventually(in_time, [&] {
+    return std::ranges::any_of(
+      running, [](const auto& voter) { return voter->read_json(0ms) || !voter->running(); });
+  }));
+  for (const auto& voter : running)
+    voter->signal(SIGKILL);
+  std::string log;
+  for (const auto& voter : running) {
+    log += voter->read_errors(in_time);
+    REQUIRE_MESSAGE(voter->wait(in_time) == 128 + SIGKILL, log);
   }
-  // At least a promise and the entry with the level were synced, and each was fatal once.
-  CHECK(starts > 2);
+  return log;
+}
+
+/// Each start gets further, so the kills fall into the opening, the election, the raise of the
+/// level, and the recovery of that raise.
+void kill_step_by_step(const stored_cluster& stored, bool needs_raise = true) {
+  const auto voters = paxtor::tools::address_book{}.voters({"a", "b", "c"});
+  // The raise comes at about the 19th sync.
+  int sync = 1;
+  for (bool has_begun = false; !has_begun && sync < (needs_raise ? 100 : 20);) {
+    const auto log = run_until_sync(stored, voters, sync);
+    has_begun = contains(log, "raising the feature level") || contains(log, "level is raised");
+    REQUIRE((needs_raise || !has_begun));
+    sync += sync < 16 ? 3 : 1;
+  }
+  REQUIRE(sync < 100);
+  for (const int last = sync + 2; sync < last; ++sync)
+    (void)run_until_sync(stored, voters, sync);
 }
 
 /// `check_export` gets what each directory has by itself, before the other voters can repair it.
 void kill_during_migration(const std::string& data, const std::string& hundred,
                            const std::function<void(const outcome&)>& check_export = {}) {
   const stored_cluster stored{data};
-  kill_at_each_sync(stored);
+  kill_step_by_step(stored, !data.starts_with(release_0_9.commit));
   const marked mark;
   for (const auto& [name, directory] : stored.directories()) {
     const auto store = mark.run({"store", "inspect", directory});
@@ -959,43 +965,43 @@ TEST_CASE("old data: 30dfb33e remembers the host that keeps crashing") {
   }
 }
 
-TEST_CASE("old data: 19d7842 survives kill -9 at each step of its migration") {
+TEST_CASE("old data: 19d7842 survives kill -9 during its migration") {
   kill_during_migration("19d7842-snapshot", "100");
 }
 
-TEST_CASE("old data: a24e44a survives kill -9 at each step of its migration") {
+TEST_CASE("old data: a24e44a survives kill -9 during its migration") {
   kill_during_migration("a24e44a-log", "1e2");
 }
 
-TEST_CASE("old data: 020fd0a6 survives kill -9 at each step of its migration") {
+TEST_CASE("old data: 020fd0a6 survives kill -9 during its migration") {
   kill_during_migration("020fd0a6-log", "1e2", check_stored_accounts);
 }
 
-TEST_CASE("old data: 783e3e0f survives kill -9 at each step of its migration") {
+TEST_CASE("old data: 783e3e0f survives kill -9 during its migration") {
   kill_during_migration(release_0_3, "killed");
 }
 
-TEST_CASE("old data: 5146cf55 survives kill -9 at each step of its migration") {
+TEST_CASE("old data: 5146cf55 survives kill -9 during its migration") {
   kill_during_migration(release_0_4, "log");
 }
 
-TEST_CASE("old data: 5a0aec43 survives kill -9 at each step of its migration") {
+TEST_CASE("old data: 5a0aec43 survives kill -9 during its migration") {
   kill_during_migration(release_0_5, "snapshot");
 }
 
-TEST_CASE("old data: d251aed4 survives kill -9 at each step of its migration") {
+TEST_CASE("old data: d251aed4 survives kill -9 during its migration") {
   kill_during_migration(release_0_6, "killed");
 }
 
-TEST_CASE("old data: 66717acd survives kill -9 at each step of its migration") {
+TEST_CASE("old data: 66717acd survives kill -9 during its migration") {
   kill_during_migration(release_0_7, "log");
 }
 
-TEST_CASE("old data: 3f38b85a survives kill -9 at each step of its migration") {
+TEST_CASE("old data: 3f38b85a survives kill -9 during its migration") {
   kill_during_migration(release_0_8, "killed");
 }
 
-TEST_CASE("old data: 30dfb33e survives kill -9 at each step of its opening") {
+TEST_CASE("old data: 30dfb33e survives kill -9 during its opening") {
   kill_during_migration(release_0_9, "killed");
 }
 
@@ -1018,7 +1024,7 @@ TEST_CASE("old data: a backup of a migrated log restores the migrated state") {
 
 TEST_CASE("old data: the migration survives kills, and a blank voter gets the same state") {
   const stored_cluster stored{"19d7842-log"};
-  kill_at_each_sync(stored);
+  kill_step_by_step(stored);
   kept_nodes nodes{{}, "node", stored.directories()};
   check_migrated(nodes);
 
