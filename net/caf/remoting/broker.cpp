@@ -267,8 +267,9 @@ private:
     const auto from = data.handle;
     std::string why = "an invalid CAF message header";
     set_context(from);
+    // Only the first one has the alias: CAF 0.17 repeats the caller's when it has got the answer.
     if (is_payload(data) && basp::is_handshake(this_context->hdr)
-        && !accept_handshake(this_context->hdr, data.buf)) {
+        && !instance.tbl().lookup_direct(from) && !accept_handshake(this_context->hdr, data.buf)) {
       refused_.log(level::warn, "closing a connection for user messages from a release before "
                                 "0.9.0: upgrade that node");
       connection_cleanup(from, caf::sec::incompatible_versions);
