@@ -5,6 +5,7 @@
 #include <tuple>
 #include <vector>
 
+#include "libpaxtor/registry/old_levels.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/state/backup/backup_file.hpp"
 #include "tools/state/backup/state_download.hpp"
@@ -29,7 +30,9 @@ void state_census::add_all(progress_reporter& progress) {
 }
 
 void state_census::check(progress_reporter& progress) {
-  if (states_ == before_.states && bytes_ == before_.state_bytes && newer_states_ == 0)
+  // An archive has no counts. A backup or directory of a lower level has all state in its image.
+  if (before_.level < registry::stored_cells_level
+      || (states_ == before_.states && bytes_ == before_.state_bytes && newer_states_ == 0))
     return;
   const auto finding = states_ == before_.states
                          ? "some states are out of date"
