@@ -265,9 +265,7 @@ caf::message_handler agent_actor::local() {
     },
     [this](io_stalled_atom, bool stalled) { on_io_stalled(stalled); },
     [this](const slow_starts& what) { slow_starts_ = what.names; },
-    [this](own_status_atom) -> caf::result<node_status, agent_counters> {
-      return {status(), counters()};
-    },
+    [this](own_status_atom) { return status(); },
     [this](net::status_atom) { return counters(); },
     [this](quit_atom) { end(); },
   };

@@ -92,7 +92,7 @@ using io_stalled_atom = detail::atom<"pxIoStall">;
 using flush_atom = detail::atom<"pxFlush">;
 using leave_atom = detail::atom<"pxLeave">;
 using quit_atom = detail::atom<"pxQuit">;
-/// The agent answers with a node_status and its agent_counters.
+/// The agent answers with a node_status.
 using own_status_atom = detail::atom<"pxOwnStat">;
 
 } // namespace paxtor::actors

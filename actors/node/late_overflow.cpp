@@ -23,9 +23,9 @@ std::string late_overflow(const node& asker, node_id host, const std::string& en
   std::string loss;
   const auto span =
     std::chrono::ceil<std::chrono::milliseconds>(std::chrono::steady_clock::now() - began);
-  if (linked.host)
+  if (linked)
     self
-      ->request(caf::actor_cast<caf::actor>(linked.host), patience, overflow_atom::value,
+      ->request(caf::actor_cast<caf::actor>(linked), patience, overflow_atom::value,
                 std::int64_t{span.count()})
       .receive([&loss](const std::string& text) { loss = text; }, [](const caf::error&) {});
   return loss;

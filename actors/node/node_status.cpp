@@ -51,7 +51,7 @@ node_status node::status() const {
     caf::scoped_actor self{*sys_, true};
     self->request(whom, status_timeout, own_status_atom::value)
       .receive(
-        [&](const node_status& own, const agent_counters&) {
+        [&](const node_status& own) {
           result = own;
           result.joined = true;
         },

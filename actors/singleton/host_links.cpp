@@ -28,7 +28,7 @@ host_links::host_links(caf::event_based_actor* self, caf::actor hub,
 
 bool host_links::ask_host(std::uint64_t question, const registry::location& where,
                           const std::shared_ptr<session::name_proxy>& proxy) {
-  const auto host = peers_->host_of(where.node).host;
+  const auto host = peers_->host_of(where.node);
   if (!host)
     return false;
   asked_.emplace(question, asked_host{host, whereabouts_for(where)});
@@ -80,7 +80,7 @@ void host_links::not_given(std::uint64_t question) {
 }
 
 bool host_links::ask_for_passage(const registry::location& where) {
-  const auto host = peers_->host_of(where.node).host;
+  const auto host = peers_->host_of(where.node);
   if (host)
     self_->send(caf::actor_cast<caf::actor>(host), passage_atom::value, where.name.text(),
                 where.grant.value);
@@ -88,7 +88,7 @@ bool host_links::ask_for_passage(const registry::location& where) {
 }
 
 bool host_links::report_overflow(const registry::location& where) {
-  const auto host = peers_->host_of(where.node).host;
+  const auto host = peers_->host_of(where.node);
   if (host)
     self_->send(caf::actor_cast<caf::actor>(host), overflow_atom::value, where.name.text(),
                 where.grant.value, peers_->self().node_name);
@@ -99,7 +99,7 @@ void host_links::open_passage(const term& name, token grant, bool is_for_all,
                               const caf::strong_actor_ptr& actor,
                               const std::set<std::string>& interface) {
   const auto aim = [&](session::name_proxy& proxy, const registry::location& where) {
-    const auto host = peers_->host_of(where.node).host;
+    const auto host = peers_->host_of(where.node);
     // I35: any peer can send this message.
     if (!actor || !host || host != self_->current_sender() || actor->node() != host->node())
       return false;

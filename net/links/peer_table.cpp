@@ -193,10 +193,10 @@ std::optional<peer> peer_table::find(node_id node) const {
   return who != nullptr ? std::optional<peer>{*who} : std::nullopt;
 }
 
-linked_host peer_table::host_of(node_id node) const {
+caf::strong_actor_ptr peer_table::host_of(node_id node) const {
   std::lock_guard guard{mutex_};
   const auto* found = lookup(node);
-  return {found != nullptr ? found->host : nullptr};
+  return found != nullptr ? found->host : nullptr;
 }
 
 std::optional<peer> peer_table::find(voter_id voter) const {

@@ -51,11 +51,6 @@ struct peer {
   caf::strong_actor_ptr host;
 };
 
-struct linked_host {
-  /// As in `peer`.
-  caf::strong_actor_ptr host;
-};
-
 /// Thread-safe; shared by all actors of a node. Sending never blocks: what cannot be sent is
 /// dropped (the protocol expects loss) and counted. A node is always linked to itself: frames to
 /// its own voter or agent go to the local mailboxes.
@@ -95,7 +90,7 @@ public:
   [[nodiscard]] std::optional<peer> find(node_id node) const;
   [[nodiscard]] std::optional<peer> find(voter_id voter) const;
   /// Copies no hello, as `find` would.
-  [[nodiscard]] linked_host host_of(node_id node) const;
+  [[nodiscard]] caf::strong_actor_ptr host_of(node_id node) const;
 
   /// S6: what the certificate of a linked node, or of this one, says.
   [[nodiscard]] session::certificate_identity identity_of(node_id node) const;

@@ -115,7 +115,7 @@ struct two_nodes {
     const auto other = here.peers->all().front().hello.node;
     caf::anon_send(here.hub, net::link_to_atom::value, other.value,
                    "127.0.0.1:" + std::to_string(port));
-    REQUIRE(eventually([&] { return (host_proxy = here.peers->host_of(other).host) != nullptr; }));
+    REQUIRE(eventually([&] { return (host_proxy = here.peers->host_of(other)) != nullptr; }));
     there.system().registry().put(front->id(), front);
   }
 

@@ -521,7 +521,7 @@ TEST_CASE("R22: a voter reports an imbalance only while it leads") {
     return session_id{x.at};
   };
   const auto host = add_host(node, "full");
-  x.self.apply({x.command(registry::set_level{registry::balance_level, x.self.machine().epoch()})});
+  x.self.apply({x.command(registry::set_level{registry::newest_level, x.self.machine().epoch()})});
   registry::resolve resolve;
   resolve.spec.type = "t";
   for (std::uint64_t i = 1; i < 40; i += 2) {

@@ -21,11 +21,6 @@ std::string describe_host_load(const registry::session& host) {
          + (registry::votes(host) ? " beside its voter" : "");
 }
 
-std::string describe_halt(const failed_move& failure) {
-  return "stopped, because the move of " + failure.name + " failed on node " + failure.node + " ("
-         + failure.error + "): run paxtor members raise-level, so that it tries again";
-}
-
 std::string describe_decline(const failed_move& last) {
   return "node " + last.node + " has declined to move " + last.name + ": " + last.error;
 }
@@ -46,7 +41,7 @@ std::optional<registry::balance_step> balancer::tick(time_point now,
     warn_of_hosts(now, view);
   if (now >= next_survey_)
     survey(now, view);
-  if (!is_on || view.is_halted()) {
+  if (!is_on) {
     progress_ = {};
     return std::nullopt;
   }
@@ -165,8 +160,7 @@ void balancer::survey(time_point now, const registry::balance_view& view) {
     return;
   }
   uneven_since_ = uneven_since_.value_or(now);
-  const bool has_halted = wait_ > duration::zero() && view.is_halted();
-  if (now - *uneven_since_ < lasting_after + wait_ && !has_halted)
+  if (now - *uneven_since_ < lasting_after + wait_)
     return;
   const auto& move = moves.front();
   const auto& fuller = *view.records.host_of(view.records.all().at(move.name));
@@ -178,8 +172,6 @@ std::string balancer::advice(time_point now, const registry::balance_view& view,
                              const registry::balance_step::move& wanted) const {
   if (wait_ == duration::zero())
     return "run paxtor rebalance, or give the voters the option rebalance_after";
-  if (view.is_halted() && view.round.halted_by)
-    return "the automatic rebalance has " + describe_halt(*view.round.halted_by);
   const auto& record = view.records.all().at(wanted.name);
   for (const auto host : {wanted.target, record.host()})
     if (auto trouble = trust_.trouble(now, view, host);
@@ -203,8 +195,6 @@ std::string balancer::status(const registry::machine& state) const {
   if (wait_ == duration::zero())
     return "off";
   const auto on = "on, after " + duration_text(std::chrono::ceil<std::chrono::milliseconds>(wait_));
-  if (view.is_halted() && view.round.halted_by)
-    return on + "; it has " + describe_halt(*view.round.halted_by);
   if (progress_.is_moving || offers_.open() > 0)
     return on + "; moves under way: " + std::to_string(offers_.open());
   if (awaits_decliner_ && !view.round.last_decline.node.empty())
