@@ -554,7 +554,7 @@ class Scenario:
     def lone_node(self) -> None:
         """It must be the last step, because --alone excludes a list of voters."""
         del self.env["PAXTOR_VOTERS"]
-        self.stop("node --alone", self.node("node --alone", self.paxtor, "--alone"))
+        self.stop("node --alone", self.node("node --alone", self.paxtor, "--alone", "--memory"))
 
     def play(self) -> set[str]:
         self.flags()

@@ -132,6 +132,12 @@ int run_node(const settings& given, type_adder add_types, bool tied_to_parent) {
   if (!found)
     return complain(found.why(), exit_usage);
   auto options = *found;
+  // It serves only other processes, and any of those may have a durable type.
+  if (options.alone && options.data_dir.empty() && !options.memory && add_types == nullptr)
+    return complain("--data-dir is missing: give this cluster of one a directory for its log. For "
+                    "a test, set --memory instead: a restart then loses all locks, entries and "
+                    "saved state",
+                    exit_usage);
   if (options.name.empty())
     options.name = actors::data_dir::owner_of(options.data_dir);
   if (options.name.empty())

@@ -10,6 +10,15 @@ namespace alone_test {
 
 using namespace paxtor::test;
 
+TEST_CASE("alone: 'paxtor node' needs a directory, or the word that it may forget") {
+  const marked mark;
+  const auto refused = mark.run({"node", "--alone"});
+  CHECK(refused.status == 64);
+  CHECK(refused.err.find("--data-dir is missing") != std::string::npos);
+  const auto node = mark.start({"node", "--alone", "--memory", "--json"});
+  CHECK(node->read_line(in_time).value_or("").find("ready") != std::string::npos);
+}
+
 TEST_CASE("alone: its owner outlasts a pause, and a node that joins meanwhile must wait for it") {
   const marked mark;
   const auto voters = paxtor::tools::address_book{}.voters({"a"});
