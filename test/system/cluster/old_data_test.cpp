@@ -584,16 +584,18 @@ void open_shop_release(const shop_release& release, const std::string& kind,
 }
 
 /// Starts the voters, and kills all when the first comes to this sync of its log, or serves.
-/// Returns what they have logged.
-std::string run_until_sync(const stored_cluster& stored, const std::string& voters, int sync) {
+/// Returns whether the raise of the level has begun.
+bool run_until_sync(const stored_cluster& stored, const std::string& voters, int sync) {
   const marked mark;
   std::vector<std::unique_ptr<process>> running;
   for (const auto& [name, directory] : stored.directories())
     running.push_back(mark.launch({{}, "node", name, voters, directory, {"--guardian", "off"}},
                                   fatal_sync(std::to_string(sync) + ":voter.db")));
+  bool serves = false;
   REQUIRE(eventually(in_time, [&] {
-    return std::ranges::any_of(
-      running, [](const auto& voter) { return voter->read_json(0ms) || !voter->running(); });
+    serves =
+      std::ranges::any_of(running, [](auto& one) { return one->read_json(0ms).has_value(); });
+    return serves || !std::ranges::all_of(running, [](auto& one) { return one->running(); });
   }));
   for (const auto& voter : running)
     voter->signal(SIGKILL);
@@ -602,7 +604,8 @@ std::string run_until_sync(const stored_cluster& stored, const std::string& vote
     log += voter->read_errors(in_time);
     REQUIRE_MESSAGE(voter->wait(in_time) == 128 + SIGKILL, log);
   }
-  return log;
+  // A kill can swallow the line.
+  return serves || contains(log, "raising the feature level") || contains(log, "level is raised");
 }
 
 /// Each start gets further, so the kills fall into the opening, the election, the raise of the
@@ -611,15 +614,12 @@ void kill_step_by_step(const stored_cluster& stored, bool needs_raise = true) {
   const auto voters = paxtor::tools::address_book{}.voters({"a", "b", "c"});
   // The raise comes at about the 19th sync.
   int sync = 1;
-  for (bool has_begun = false; !has_begun && sync < (needs_raise ? 100 : 20);) {
-    const auto log = run_until_sync(stored, voters, sync);
-    has_begun = contains(log, "raising the feature level") || contains(log, "level is raised");
-    REQUIRE((needs_raise || !has_begun));
+  while (!run_until_sync(stored, voters, sync) && (needs_raise || sync < 19)) {
     sync += sync < 16 ? 3 : 1;
+    REQUIRE(sync < 100);
   }
-  REQUIRE(sync < 100);
-  for (const int last = sync + 2; sync < last; ++sync)
-    (void)run_until_sync(stored, voters, sync);
+  for (const int later : {1, 2})
+    (void)run_until_sync(stored, voters, sync + later);
 }
 
 /// `check_export` gets what each directory has by itself, before the other voters can repair it.

@@ -348,6 +348,7 @@ std::optional<std::string> refusal_of(const std::string& voters, std::uint64_t n
   hello.node_name = "level-" + std::to_string(newest_level);
   hello.node = net::make_node_id(hello.node_name, 7);
   hello.ttl_us = 3'000'000;
+  hello.versions = session::own_versions();
   hello.newest_level = newest_level;
 
   sockaddr_in voter{};
