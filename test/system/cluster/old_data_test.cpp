@@ -958,7 +958,7 @@ TEST_CASE("old data: 30dfb33e remembers the host that keeps crashing") {
     const auto looper = nodes.client("looper", {"--listen", "127.0.0.1:0"});
     std::string warnings;
     CHECK(eventually(in_time, [&] {
-      warnings = nodes.run("status", {"--json"}).json()["host_warnings"].dump();
+      warnings = nodes.run("status", {"--json"}).json()["counts"]["host_warnings"].dump();
       return contains(warnings, "looper") && contains(warnings, "keeps crashing");
     }));
     CHECK_MESSAGE(!contains(warnings, "healthy"), warnings);
