@@ -316,6 +316,8 @@ TEST_CASE("durable: state outlives a crash, a drain, a stop and a restart of all
   CHECK(world.read("size") == 700'000);
   first.restart();
 
+  // Each handler encodes the state, which takes long without optimization.
+  CHECK(world.order("grow", 10) == 5);
   for (int i = 0; i < 100; ++i)
     caf::anon_send(world.alice, inc_atom::value, 1);
   world.cluster.host_of("alice").drain();

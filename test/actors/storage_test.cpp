@@ -321,8 +321,10 @@ void make_snapshots() {
   registry::open_session open;
   open.node = node_id{50};
   open.name = "client";
+  open.ttl_ms = 3000;
   const auto session = user.ask(open, seq{1}, cluster);
   REQUIRE(session);
+  REQUIRE(session->code == registry::status::ok);
   user.keep(session->opened);
   for (std::uint64_t i = 2; i <= 80; ++i) {
     registry::put put;

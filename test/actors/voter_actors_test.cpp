@@ -68,6 +68,7 @@ registry::open_session open(std::uint64_t node) {
   registry::open_session result;
   result.node = node_id{node};
   result.name = "client-" + std::to_string(node);
+  result.ttl_ms = 3000;
   return result;
 }
 

@@ -49,6 +49,7 @@ public:
     setup.peers = peers;
     setup.store = std::move(store);
     setup.bounds = bounds;
+    setup.leases.founding.first_start = true;
     setup.seed = node;
     setup.listener = listener_;
     auto spawned = actors::spawn_voter(*system_, std::move(setup));

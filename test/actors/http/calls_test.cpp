@@ -119,14 +119,15 @@ void check_error(const answer& got, int status, const std::string& outcome,
 
 TEST_CASE("http calls: in a Turkish locale, variables and idempotency keys still count") {
   const paxtor::test::scratch_folder locales;
-  const auto command = "localedef -i tr_TR -f UTF-8 '" + (locales.path / "turkish").string() + "'";
+  const auto command =
+    "localedef -i tr_TR -f UTF-8 '" + (locales.path / "tr_TR.UTF-8").string() + "'";
   // NOLINTNEXTLINE(bugprone-command-processor, cert-env33-c)
   if (std::system(command.c_str()) != 0) {
     MESSAGE("skipped: localedef cannot make a Turkish locale");
     return;
   }
   ::setenv("LOCPATH", locales.path.c_str(), 1);
-  REQUIRE(std::setlocale(LC_ALL, "turkish") != nullptr);
+  REQUIRE(std::setlocale(LC_ALL, "tr_TR.UTF-8") != nullptr);
   {
     const purses nodes;
     for (int attempt = 0; attempt < 3; ++attempt)

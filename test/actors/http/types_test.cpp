@@ -176,8 +176,10 @@ TEST_CASE("http, types: a node that hosts nothing adds up all hosts") {
     ask("n", "counter", inc_atom::value, 1);
     answer = types();
     const auto busy = type_in(answer, "till");
-    return !busy.is_null() && busy.at("running") == 31
-           && busy.at("busiest").at(0).at("key") == "hot" && !type_in(answer, "counter").is_null();
+    const auto plain = type_in(answer, "counter");
+    return !busy.is_null() && busy.at("running") == 31 && !busy.at("busiest").empty()
+           && busy.at("busiest").at(0).at("key") == "hot" && !plain.is_null()
+           && !plain.at("busiest").empty();
   }));
   INFO(answer.dump());
   CHECK(answer.at("missing").empty());
