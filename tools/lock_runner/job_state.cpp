@@ -19,6 +19,7 @@
 #include "libpaxtor/registry/durable/cell.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/progress.hpp"
+#include "tools/cli/temporary_directory.hpp"
 #include "tools/cli/text.hpp"
 
 namespace paxtor::tools {
@@ -27,10 +28,9 @@ namespace {
 
 constexpr const char* state_file_name = "/state";
 
-/// The pattern for mkdtemp. The path is absolute, because the command may change its directory.
+/// The pattern for mkdtemp.
 std::string state_directory_pattern() {
-  const char* given = std::getenv("TMPDIR");
-  return std::string{given != nullptr && *given == '/' ? given : "/tmp"} + "/paxtor-XXXXXX";
+  return temporary_directory() + "/paxtor-XXXXXX";
 }
 
 bool is_job_state(const nlohmann::json& value) {

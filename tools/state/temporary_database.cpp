@@ -3,7 +3,7 @@
 #include <string>
 
 #include "tools/cli/exit_status.hpp"
-#include "tools/state/temporary_directory.hpp"
+#include "tools/cli/temporary_directory.hpp"
 
 namespace paxtor::tools {
 
@@ -19,11 +19,10 @@ void begin_temporary_database(storage::connection& db, int cache_kib) {
 }
 
 void throw_temporary_disk_failure(const char* purpose) {
-  throw failure{
-    std::string{
-      "the disk for temporary files is full or failing: set TMPDIR to a directory with room for "}
-      + purpose,
-    exit_unavailable};
+  throw failure{"the directory for temporary files, " + temporary_directory()
+                  + ", is missing, full or failing: set TMPDIR to a directory with room for "
+                  + purpose,
+                exit_unavailable};
 }
 
 } // namespace paxtor::tools

@@ -8,7 +8,7 @@
 
 namespace paxtor::tools {
 
-/// Prepares `db` for `CREATE TEMP TABLE`. Throws db_error, or as `temporary_directory`.
+/// Prepares `db` for `CREATE TEMP TABLE`. Throws db_error.
 void begin_temporary_database(storage::connection& db, int cache_kib);
 
 /// Throws the `failure` for a disk that refuses. `purpose` completes "a directory with room for".

@@ -9,6 +9,7 @@
 #include <doctest/doctest.h>
 
 #include "test/support/scratch_folder.hpp"
+#include "tools/cli/temporary_directory.hpp"
 #include "tools/state/backup/scratch_store.hpp"
 #include "tools/state/temporary_database.hpp"
 
@@ -57,6 +58,8 @@ TEST_CASE("temporary directory: all files go to TMPDIR, and one that is missing 
   fs::create_directory(named);
   CHECK(directories_in_use() == std::set{fs::canonical(named)});
   CHECK(fs::is_empty(named));
+  ::setenv("TMPDIR", "", 1);
+  CHECK(paxtor::tools::temporary_directory() == "/tmp");
   ::unsetenv("TMPDIR");
 }
 

@@ -6,7 +6,6 @@
 #include <climits>
 #include <cstdint>
 #include <cstdlib>
-#include <filesystem>
 #include <iostream>
 #include <streambuf>
 #include <string>
@@ -20,16 +19,14 @@
 
 #include "net/transport/channel.hpp"
 #include "tools/cli/exit_status.hpp"
+#include "tools/cli/temporary_directory.hpp"
 
 namespace paxtor::tools {
 
 namespace {
 
 net::channel nameless_output_file() {
-  std::error_code problem;
-  std::string path = std::filesystem::temp_directory_path(problem) / "paxtor-output-XXXXXX";
-  if (problem)
-    return {};
+  auto path = temporary_directory() + "/paxtor-output-XXXXXX";
   net::channel file{::mkostemp(path.data(), O_CLOEXEC)};
   if (file.fd() >= 0)
     ::unlink(path.c_str());

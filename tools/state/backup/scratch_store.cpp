@@ -9,7 +9,7 @@
 #include "libpaxtor/storage/durable/sqlite_cell_store.hpp"
 #include "tools/cli/deferred_signals.hpp"
 #include "tools/cli/exit_status.hpp"
-#include "tools/state/temporary_directory.hpp"
+#include "tools/cli/temporary_directory.hpp"
 
 namespace paxtor::tools {
 
@@ -17,7 +17,9 @@ std::shared_ptr<registry::cell_store> make_scratch_store() {
   const deferred_signals until_nameless;
   auto path = temporary_directory() + "/paxtor-backup-XXXXXX";
   if (::mkdtemp(path.data()) == nullptr)
-    throw failure{"cannot make a temporary directory: set TMPDIR", exit_unavailable};
+    throw failure{"cannot make a directory in " + temporary_directory()
+                    + ": set TMPDIR to a writable one",
+                  exit_unavailable};
   const auto remove_directory = [](const std::string* made) {
     std::error_code ignored;
     std::filesystem::remove_all(*made, ignored);
