@@ -295,6 +295,7 @@ TEST_CASE("V3: a voter blames an old level only when a majority is linked") {
   CHECK_FALSE(node.effect<level_served>());
   node.applies_level(6);
   CHECK(node.effect<level_served>());
+  CHECK(node.effect<join_warning>());
   CHECK(node.obstacle().empty());
 
   store.leases.level = 6;

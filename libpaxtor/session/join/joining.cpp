@@ -192,6 +192,11 @@ void joining::step(const level_applied& news) {
   // After a restart the log is applied anew from its snapshot.
   if (news.level <= self_.level)
     return;
+  // It cannot be undone, and a leader of 0.9.0 that has done it at our request logs nothing.
+  if (self_.level > 0U && self_.level < registry::oldest_served_level
+      && news.level >= registry::oldest_served_level)
+    out_.emplace_back(join_warning{"the feature level is " + std::to_string(news.level)
+                                   + " now, so no voter can go back to a release before 0.9.0"});
   self_.level = news.level;
   undecided_ = true;
   remember_leases({leases_.ttl_ms, news.level});
