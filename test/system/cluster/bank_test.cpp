@@ -21,11 +21,12 @@ namespace {
 struct bank : kept_nodes {
   std::unique_ptr<process> first = add_host("first");
   std::unique_ptr<process> second;
+  pid_t first_pid = first->pid();
   int last_id = 0;
   std::string payer;
 
   explicit bank(std::string of_payer = "alice") : payer(std::move(of_payer)) {
-    REQUIRE(transfer(*first, "t1", 30, first->pid()) == 1);
+    REQUIRE(transfer(*first, "t1", 30, first_pid) == 1);
   }
 
   [[nodiscard]] std::unique_ptr<process> add_host(const std::string& name) const {
@@ -58,7 +59,7 @@ struct bank : kept_nodes {
   void check_paid_once() {
     // Nobody sends the payer a message before its alarm has paid.
     REQUIRE(comes_to("bob", 1030));
-    CHECK(transfer(*second, "t1", 30, 0) == 1);
+    CHECK(transfer(*second, "t1", 30, first_pid) == 1);
     CHECK(comes_to(payer, 970));
     CHECK(ask(*second, {{"account", "bob"}})["booked"] == 1);
   }
