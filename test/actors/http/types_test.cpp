@@ -138,7 +138,8 @@ TEST_CASE("http, types: calls with JSON count like other requests") {
   web_node a{options};
   const auto add = [&](const std::string& cents) {
     return send_raw(a.port, "POST /api/v1/call/till/alice/add HTTP/1.1\r\nHost: localhost\r\n"
-                            "Content-Type: application/json\r\nContent-Length: "
+                            "Connection: close\r\nContent-Type: application/json\r\n"
+                            "Content-Length: "
                               + std::to_string(cents.size()) + "\r\n\r\n" + cents)
       .status;
   };
