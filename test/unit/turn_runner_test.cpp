@@ -129,8 +129,7 @@ TEST_CASE_FIXTURE(turn_world, "C16: a turn without a handler ends no instance") 
   settings.transactional = false;
   start();
   (void)request("unsaved");
-  const turn_failure unknown{turn_failure::kind::no_handler};
-  CHECK(is<turn_failure>(call({}, [&] { return unknown; })));
+  CHECK(is<turn_failure>(call({}, [] { return turn_failure{turn_failure::kind::no_handler}; })));
   save_all();
   CHECK((!is_fatal && saved_value() == "unsaved"));
 }
