@@ -267,8 +267,10 @@ caf::error check_owner(plan& out) {
                       + "': give each node its own directory, or start it as " + owner);
 }
 
-/// A cluster of one is checked by its node, which knows whether the program has a durable type.
+/// A cluster of one needs a directory only for a durable type: its node checks the program's own,
+/// and its voter those of the hosts that join.
 caf::error check_data_dir(plan& out) {
+  out.leases.lacks_data_dir = out.lacks_data_dir();
   if (!out.lacks_data_dir() || out.options.alone)
     return {};
   return wrong("paxtor.data-dir is missing: node '" + out.options.name + "' is a "

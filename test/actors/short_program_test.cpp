@@ -162,6 +162,41 @@ TEST_CASE("alone: only a durable type needs a data directory or memory") {
   }
 }
 
+TEST_CASE("alone: a durable host joins it only if it has a data directory or memory") {
+  bool memory = false;
+  bool is_durable = true;
+  SUBCASE("neither") {}
+  SUBCASE("memory") {
+    memory = true;
+  }
+  SUBCASE("neither, and a plain host") {
+    is_durable = false;
+  }
+  config voter_config{false};
+  caf::actor_system voter{voter_config};
+  const auto single = paxtor::join(
+    voter, {.name = "a", .memory = memory, .guardian = false, .log_level = "off", .alone = true});
+  REQUIRE(single);
+  config host_config{false};
+  if (is_durable)
+    paxtor::add_durable_type(host_config, "bell",
+                             [](paxtor::durable<>*) { return caf::behavior{}; });
+  else
+    paxtor::add_actor_type(host_config, "chore", chore);
+  caf::actor_system host{host_config};
+  const auto joined = paxtor::join(host, {.listen = "127.0.0.1:0",
+                                          .voters = {"a=" + single->status().endpoint},
+                                          .guardian = false,
+                                          .log_level = "off"});
+  if (memory || !is_durable) {
+    CHECK(joined);
+    return;
+  }
+  REQUIRE_FALSE(joined);
+  CHECK(paxtor::describe(joined.error()).find("start that voter with paxtor.data-dir")
+        != std::string::npos);
+}
+
 TEST_CASE("alone: its voter has the address that it advertises") {
   const auto made = paxtor::actors::make_plan(
     {.name = "a", .listen = "127.0.0.1:4800", .advertise = "127.0.0.2:4801", .alone = true});

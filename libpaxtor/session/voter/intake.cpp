@@ -1,10 +1,12 @@
 #include "libpaxtor/session/voter/intake.hpp"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 #include <variant>
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/registry/durable/cell.hpp"
 #include "libpaxtor/session/join/old_releases.hpp"
 #include "libpaxtor/session/voter/session_ttls.hpp"
 
@@ -83,6 +85,10 @@ bool intake::admit_opening(const caller& from, submission& opening) {
   auto why = check_session_release(request, from.is_relayed);
   if (why.empty())
     why = check_session_ttl(request, io_.options);
+  if (why.empty() && io_.options.lacks_data_dir
+      && std::ranges::count(request.types, registry::extended_cells_tag) > 0)
+    why = "this node has a durable type, but its cluster of one would lose the saved state at its "
+          "next restart: start that voter with paxtor.data-dir, or with paxtor.memory for a test";
   if (!why.empty()) {
     refuse(from.node, {}, seq{request.nth}, registry::status::conflict, std::move(why));
     return false;

@@ -73,6 +73,8 @@ struct lease_options {
   std::shared_ptr<sole_voter> alone{};
   /// R22: as in node_options.
   duration rebalance_after{0};
+  /// The voter's log is in memory, and nobody has asked for that. It admits no durable host.
+  bool lacks_data_dir = false;
 
   /// S8: as the leader, this voter admits client nodes with a ttl in this range.
   [[nodiscard]] duration shortest_ttl() const {
