@@ -180,6 +180,19 @@ std::string printable_json(std::string_view json) {
   return escape_unprintable(json, true);
 }
 
+std::string shell_word(std::string_view text) {
+  const auto is_plain = [](char c) {
+    return is_ascii_alphanumeric(c)
+           || std::string_view{"%+,-./:=@_"}.find(c) != std::string_view::npos;
+  };
+  if (!text.empty() && std::ranges::all_of(text, is_plain))
+    return std::string{text};
+  std::string word = "'";
+  for (const char c : printable(text))
+    word += c == '\'' ? std::string{"'\\''"} : std::string{c};
+  return word + "'";
+}
+
 std::string shortened(std::string_view text) {
   constexpr std::size_t kept = 300;
   if (text.size() <= 2 * kept)

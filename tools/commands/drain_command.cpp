@@ -282,7 +282,7 @@ int finish(const drain_args& args, const drain_report& found) {
   else
     std::cout << "Node " << printable(args.node)
               << " hosts no singletons and accepts no new ones; stop it, or run "
-              << "paxtor drain " << printable(args.node) << " --undo.\n";
+              << "paxtor drain " << shell_word(args.node) << " --undo.\n";
   flush_output();
   return exit_ok;
 }

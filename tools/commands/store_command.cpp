@@ -336,7 +336,7 @@ int run_force(const store_args& args) {
                 {"left_out", now.left_out}});
     return exit_ok;
   }
-  const auto voters = "--voters " + printable(name) + "=HOST:PORT";
+  const auto voters = "--voters " + shell_word(name + "=HOST:PORT");
   std::cout << "Cluster " << old << " is now cluster " << cluster << ", and " << printable(name)
             << " is its only voter.\nIt has the log up to slot " << to_string(upto) << ". "
             << now.applied << " slots after the snapshot were taken as committed, and "
@@ -344,8 +344,8 @@ int run_force(const store_args& args) {
             << "  1. Stop every node of the old cluster that still runs.\n"
             << "  2. Start this voter. Add the usual --cluster, --ttl and TLS settings, here\n"
             << "     and below:\n"
-            << "       paxtor node --name " << printable(name) << " " << voters << " --data-dir "
-            << printable(args.directory) << "\n"
+            << "       paxtor node --name " << shell_word(name) << " " << voters << " --data-dir "
+            << shell_word(args.directory) << "\n"
             << "  3. Add each further voter, with an empty data directory:\n"
             << "       paxtor node --name NAME --standby --listen HOST:PORT " << voters
             << " --data-dir DIR\n"

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "libpaxtor/base/text.hpp"
 #include "libpaxtor/session/join/cluster_choice.hpp"
 
 namespace paxtor::session {
@@ -32,7 +33,7 @@ std::string outdated_warning(const std::string& owner, const paxos::configuratio
       && std::ranges::all_of(voters.members, is_listed))
     growth = "node " + newcomer->name
              + " is listed, but has no vote: to grow the cluster, run paxtor members add "
-             + newcomer->name + ". Otherwise ";
+             + shell_word(newcomer->name) + ". Otherwise ";
   return growth + "the --voters list of " + owner + " is out of date: change it to "
          + as_voter_list(voters)
          + ". With an old list, a node may not find the cluster after a restart, and a voter that "

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/base/text.hpp"
 #include "libpaxtor/session/join/cluster_choice.hpp"
 #include "libpaxtor/session/join/voter_census.hpp"
 
@@ -37,7 +38,7 @@ std::string answered_warning(const hello_frame& self, cluster_id rival,
          + as_voter_list(self.latest_voters().voters)
          + ". If its cluster was forced or restored on purpose, stop the voters of this one. If "
            "the two are unrelated, run `paxtor members remove "
-         + names.front() + "` in this one";
+         + shell_word(names.front()) + "` in this one";
 }
 
 std::string called_warning(const hello_frame& self, cluster_id rival, const rival_view& view) {
@@ -46,7 +47,7 @@ std::string called_warning(const hello_frame& self, cluster_id rival, const riva
          + "', among its voters, but this node is in cluster " + to_string(self.cluster)
          + ". While both clusters run, both can grant the same lock: stop the voters of the one "
            "that you do not want. If the two are unrelated, run `paxtor members remove "
-         + self.node_name + "` in the other one";
+         + shell_word(self.node_name) + "` in the other one";
 }
 
 std::string replaced_text(const hello_frame& self, const std::vector<std::string>& names) {

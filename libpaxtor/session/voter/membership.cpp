@@ -268,7 +268,8 @@ membership::ruling membership::admit(const std::string& name, const std::string&
   if (comes == nullptr)
     return {outcome::waiting,
             "no standby named " + name + " has contacted the leader: start it (paxtor node --name "
-              + name + " --standby, with the current --voters); if it runs, check that it has "
+              + shell_word(name)
+              + " --standby, with the current --voters); if it runs, check that it has "
               + "--standby and no data directory of an earlier cluster",
             {}};
   const auto& where = comes->what.address;
@@ -320,7 +321,8 @@ membership::ruling membership::add(const change_voters& what) const {
     if (!what.address.empty() && !who->address.empty() && who->address != what.address)
       return {outcome::refused,
               what.name + " is a voter already, at " + who->address
-                + "; if it has moved: paxtor members replace " + what.name + " " + what.address,
+                + "; if it has moved: paxtor members replace " + shell_word(what.name) + " "
+                + what.address,
               {}};
     return in_force(what.name + " is a voter");
   }
@@ -353,7 +355,7 @@ membership::ruling membership::replace(const change_voters& what) const {
     if (there != nullptr)
       return {outcome::refused,
               comes + " is a voter already: to remove " + what.name + ", run paxtor members remove "
-                + what.name,
+                + shell_word(what.name),
               {}};
     return admit(comes, what.address, what.name);
   }
@@ -370,7 +372,7 @@ membership::ruling membership::replace(const change_voters& what) const {
       outcome::waiting,
       "neither the voter " + what.name
         + " nor a new node with its name has contacted the leader: start it (paxtor node --name "
-        + what.name + ", with its current address in --voters)",
+        + shell_word(what.name) + ", with its current address in --voters)",
       {}};
   }
   const auto said = says_address(leaves->id);
@@ -385,8 +387,8 @@ membership::ruling membership::replace(const change_voters& what) const {
       return {outcome::refused,
               "two nodes named " + what.name + " are alive: the one at " + said
                 + " votes, the one at " + where
-                + " does not; to move the vote there, run paxtor members replace " + what.name + " "
-                + where,
+                + " does not; to move the vote there, run paxtor members replace "
+                + shell_word(what.name) + " " + where,
               {}};
     if (what.address != said)
       return admit(what.name, what.address, what.name);
