@@ -8,6 +8,7 @@
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
+#include <csignal>
 #include <cstddef>
 #include <fstream>
 #include <functional>
@@ -137,6 +138,11 @@ public:
 
 private:
   void run() {
+    // A sender that writes to a closed connection gets an error, and does not end the process.
+    sigset_t broken_pipe;
+    sigemptyset(&broken_pipe);
+    sigaddset(&broken_pipe, SIGPIPE);
+    pthread_sigmask(SIG_BLOCK, &broken_pipe, nullptr);
     std::size_t reported = 0;
     for (bool is_last = false; !is_last;) {
       std::unique_lock lock{mutex_};

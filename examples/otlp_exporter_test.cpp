@@ -4,11 +4,14 @@
 #define DOCTEST_CONFIG_IMPLEMENT_WITH_MAIN
 #include "otlp_exporter.hpp"
 
+#include <array>
 #include <atomic>
+#include <csignal>
 #include <future>
 
 #include <doctest/doctest.h>
 #include <httplib.h>
+#include <unistd.h>
 
 namespace {
 
@@ -102,6 +105,20 @@ TEST_CASE("spans that a file does not take count as dropped") {
   for (int tries = 0; spans.dropped() == 0 && tries < 6000; ++tries)
     std::this_thread::sleep_for(10ms);
   CHECK(spans.dropped() == 1);
+}
+
+TEST_CASE("a collector that has hung up does not end the process") {
+  REQUIRE(std::signal(SIGPIPE, SIG_DFL) != SIG_ERR);
+  std::array<int, 2> ends{};
+  REQUIRE(pipe(ends.data()) == 0);
+  close(ends[0]);
+  ssize_t written = 0;
+  otlp::exporter{
+    "shop",
+    [&](const std::string& request) { written = write(ends[1], request.data(), request.size()); }}
+    .add(payment());
+  close(ends[1]);
+  CHECK(written == -1);
 }
 
 TEST_CASE("a collector gets a POST, and its refusal is an error") {
