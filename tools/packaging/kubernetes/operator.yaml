@@ -5,6 +5,8 @@ kind: StatefulSet
 metadata: {name: operator, namespace: paxtor}
 spec:
   serviceName: operator
+  # Otherwise a pod that never becomes ready, as with a wrong image, is not replaced.
+  podManagementPolicy: Parallel
   selector:
     matchLabels: {app.kubernetes.io/name: paxtor-operator}
   template:
