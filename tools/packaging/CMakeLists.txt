@@ -64,9 +64,12 @@ set(CPACK_DEBIAN_PROGRAM_DESCRIPTION
     "The program paxtor: nodes of a cluster, as systemd services, and the commands\nof those who use and operate it. \
 Also the C library and the Python package.")
 set(CPACK_DEBIAN_PROGRAM_PACKAGE_SHLIBDEPS ON)
+# For packages that link the C library.
+set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
+set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY ">=")
 set(CPACK_DEBIAN_PROGRAM_PACKAGE_CONTROL_EXTRA
     "${CMAKE_CURRENT_SOURCE_DIR}/conffiles;${CMAKE_CURRENT_SOURCE_DIR}/prerm;${CMAKE_CURRENT_SOURCE_DIR}/postinst;\
-${CMAKE_CURRENT_SOURCE_DIR}/postrm")
+${CMAKE_CURRENT_SOURCE_DIR}/postrm;${CMAKE_CURRENT_SOURCE_DIR}/triggers")
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_NAME libpaxtor-dev)
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_LIBRARY_DESCRIPTION "Headers, static libraries, and the files for CMake and pkg-config.")

@@ -25,6 +25,8 @@ mkdir -p "$root/var/lib/dpkg" "$root/etc"
 dpkg_in_root --install "$work"/*.deb
 PATH=$root/usr/bin:$PATH
 [[ $(command -v paxtor) == "$root/usr/bin/paxtor" ]] || fail "the package has no program"
+grep -q '^libpaxtor_c 1 paxtor (>= ' "$root/var/lib/dpkg/info/paxtor.shlibs" || fail "no shlibs for the C library"
+grep -q ldconfig "$root/var/lib/dpkg/info/paxtor.triggers" || fail "the package does not run ldconfig"
 logged=$(zcat "$root/usr/share/doc/paxtor/changelog.gz" | dpkg-parsechangelog -l - -S Version 2>&1 || true)
 [[ $logged == "$(dpkg-deb -f "$work"/paxtor_*.deb Version)" ]] || fail "the changelog is not Debian's: $logged"
 
