@@ -21,7 +21,7 @@ constexpr std::uint64_t noon_ms = 1'800'000'000'000;
 constexpr ballot first_epoch{1, a};
 
 change_voters raise() {
-  return {0, voter_change::raise_level, {}, {}, {}};
+  return {1, voter_change::raise_level, {}, {}, {}};
 }
 
 registry::standing standing_of(membership_world& cluster) {
@@ -100,6 +100,31 @@ TEST_CASE("V1: the level is raised only when every voter applies it") {
   CHECK(leader.ask(raise()).state == change_state::done);
 }
 
+TEST_CASE("V1: a new cluster starts at the lowest level of its founders") {
+  for (const auto lowest : {served, registry::newest_level}) {
+    levels_of_voters leader{registry::newest_level, a};
+    founding rule{lease_options{.ttl = 7s}, time_point{}};
+    rule.applied({0, cluster_phase::blank, index{1}});
+    const auto next = [&] { return rule.next(leader.now, 1, first_epoch, leader.rule.levels()); };
+    leader.hear(b, registry::newest_level);
+    CHECK_FALSE(next());
+    CHECK(rule.take_notices().at(0).ends_with("start c"));
+    leader.hear(c, lowest);
+    const registry::command wanted = registry::set_level{lowest, first_epoch, false, 7000};
+    CHECK(next().value_or(paxos::entry{}).data == encode(wanted));
+  }
+}
+
+TEST_CASE("V1: a voter's late request for the served level raises it no further") {
+  levels_of_voters leader{served + 1, a};
+  for (const auto id : {b, c})
+    leader.hear(id, served + 1);
+  leader.rule.step(leader.now, node_id{500}, {0, voter_change::raise_level, {}, {}, {}});
+  CHECK_FALSE(leader.rule.take_output().level);
+  CHECK(leader.ask(raise()).state == change_state::waiting);
+  CHECK(leader.out.level == served + 1);
+}
+
 TEST_CASE("V1: the set_level of a deposed leader has no effect") {
   registry::test::world world{0};
   world.begin_epoch(1);
@@ -133,8 +158,9 @@ TEST_CASE("V3: a leader raises an old level before it admits a session, and then
       founding rule{lease_options{.ttl = 7s}, time_point{}};
       rule.applied({level, phase, index{70}});
       CHECK_FALSE(rule.admits_sessions());
+      const auto raised = phase == cluster_phase::blank ? registry::newest_level : served;
       const registry::command wanted =
-        registry::set_level{served, first_epoch, phase == cluster_phase::legacy, 7000};
+        registry::set_level{raised, first_epoch, phase == cluster_phase::legacy, 7000};
       const auto next = [&rule] { return rule.next(time_point{1h}, noon_ms, first_epoch); };
       CHECK(next().value_or(paxos::entry{}).data == encode(wanted));
       CHECK(rule.take_notices().size() == (phase == cluster_phase::blank ? 0 : 1));

@@ -40,29 +40,39 @@ bool founding::admits_sessions() const {
   return standing_.phase == cluster_phase::serving || must_wait();
 }
 
-std::optional<paxos::entry> founding::next(time_point now, std::uint64_t unix_ms, ballot epoch) {
+std::optional<paxos::entry> founding::next(time_point now, std::uint64_t unix_ms, ballot epoch,
+                                           const voter_levels& voters) {
   if (!has_work())
     return std::nullopt;
-  auto entry = is_level_old() ? set_level(epoch) : begin(now, unix_ms);
+  auto entry = is_level_old() ? set_level(now, epoch, voters) : begin(now, unix_ms);
   proposed_ = entry.has_value();
   return entry;
 }
 
-paxos::entry founding::set_level(ballot epoch) {
-  static_assert(registry::oldest_served_level == registry::newest_level,
-                "a new cluster should start at the lowest level that its founders report");
-  const auto level = registry::oldest_served_level;
+std::optional<paxos::entry> founding::set_level(time_point now, ballot epoch,
+                                                const voter_levels& voters) {
+  const bool is_new = standing_.phase == cluster_phase::blank;
+  // All founders were up a moment ago. A voter of an old cluster may have been down for long.
+  if (is_new && !voters.unheard.empty()) {
+    if (now - started_ > leases_.expire_after())
+      notice("this new cluster has to hear from each of its voters once more: start "
+             + join_text(voters.unheard, ", "));
+    return std::nullopt;
+  }
+  // Only an operator takes an old cluster beyond the level that the previous release applies.
+  const auto founders = canary("FOUNDED_ABOVE_A_VOTER") ? registry::newest_level : voters.lowest;
+  const auto level = std::max(registry::oldest_served_level, is_new ? founders : 0);
   const bool legacy = standing_.phase == cluster_phase::legacy;
   if (legacy)
     notice("migrating the data of an earlier Paxtor: entries and strict locks are kept, and the "
            "feature level is raised");
-  else if (standing_.phase != cluster_phase::blank)
+  else if (!is_new)
     notice("raising the feature level from " + std::to_string(standing_.level) + " to "
            + std::to_string(level) + ": every voter and standby now needs Paxtor 0.9.0 or later");
   // S8: `ttl_guard` has seen to it that no lease from below level 2 is longer than this ttl.
   const registry::command command =
     registry::set_level{level, epoch, legacy, logged_ms(leases_.ttl)};
-  return {paxos::entry_kind::command, encode(command)};
+  return paxos::entry{paxos::entry_kind::command, encode(command)};
 }
 
 std::optional<std::uint64_t> founding::base_by_clock(time_point now, std::uint64_t unix_ms) const {

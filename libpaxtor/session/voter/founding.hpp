@@ -16,6 +16,14 @@
 
 namespace paxtor::session {
 
+/// What the leader has heard of the feature levels of the voters' builds.
+struct voter_levels {
+  /// The lowest level that a voter has reported, the leader included.
+  std::uint64_t lowest = registry::newest_level;
+  /// The names of the voters that have not reported yet.
+  std::vector<std::string> unheard{};
+};
+
 /// Decides which entries found a cluster or raise its old level, and when nodes may have sessions.
 /// It keeps nothing that a new leader would miss. Each voter has one, in its `leader_side`.
 ///
@@ -44,7 +52,7 @@ public:
   /// Returns the entry to propose now, if there is one. `unix_ms`: the time of day; 0: not known.
   /// REQUIRES: this voter leads in `epoch`, and has applied that epoch's entry.
   [[nodiscard]] std::optional<paxos::entry> next(time_point now, std::uint64_t unix_ms,
-                                                 ballot epoch);
+                                                 ballot epoch, const voter_levels& voters = {});
 
   /// V3: returns whether the level is too old to serve at, so that a leader raises it.
   [[nodiscard]] bool is_level_old() const { return level() < registry::oldest_served_level; }
@@ -62,7 +70,8 @@ public:
   [[nodiscard]] std::vector<std::string> take_notices();
 
 private:
-  [[nodiscard]] paxos::entry set_level(ballot epoch);
+  [[nodiscard]] std::optional<paxos::entry> set_level(time_point now, ballot epoch,
+                                                      const voter_levels& voters);
   [[nodiscard]] std::optional<paxos::entry> begin(time_point now, std::uint64_t unix_ms);
   [[nodiscard]] bool must_wait() const;
   /// B2: returns a token above those of the predecessor, if the time of day tells one.

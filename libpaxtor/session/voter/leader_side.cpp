@@ -222,7 +222,7 @@ void leader_side::propose_command(service_output::proposal& proposal) {
 bool leader_side::pump_founding() {
   std::optional<paxos::entry> entry;
   if (founding_.has_work() && service_.barrier_passed() && voters_are_settled()) {
-    entry = founding_.next(now_, wall_.ms_at(now_), state().at);
+    entry = founding_.next(now_, wall_.ms_at(now_), state().at, membership_.levels());
     move_behind(out_.notices, founding_.take_notices());
   }
   const bool proposed = entry && propose(*entry);

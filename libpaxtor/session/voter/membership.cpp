@@ -64,6 +64,22 @@ void membership::level_is(std::uint64_t level, bool current) {
     old_level_since_ = now_;
 }
 
+voter_levels membership::levels() const {
+  voter_levels result{own_level_};
+  auto all = voters_.members;
+  if (pending_)
+    all.insert(all.end(), pending_->members.begin(), pending_->members.end());
+  for (const auto& voter : all) {
+    if (voter.id == self_)
+      continue;
+    if (const auto heard = known_.find(voter.id); heard != known_.end())
+      result.lowest = std::min(result.lowest, heard->second.what.level);
+    else
+      result.unheard.push_back(voter.name);
+  }
+  return result;
+}
+
 // -- what the others say of this voter ------------------------------------------------------------
 
 void membership::introduce(std::string name, std::string address) {
@@ -80,7 +96,11 @@ void membership::leadership_changed(time_point now, const paxos::leadership& sta
   wishes_.clear();
   if (state.leading && !state_.leading)
     leading_since_ = now;
+  const bool follows_another = !state.leading && state.leader != state_.leader;
   state_ = state;
+  // V1: the leader of a new cluster waits for this voter's level.
+  if (follows_another && state.leader.valid() && level_ == 0)
+    report();
 }
 
 void membership::voters_are(slot since, const paxos::configuration& voters) {
@@ -528,6 +548,9 @@ void membership::step(time_point now, node_id from, const change_voters& what,
     out_.send.push_back({from, not_leading{leader, state_.at}});
     return;
   }
+  // Only `ask_for_served_level` sends no id. It must not end the way back to the previous release.
+  if (what.kind == voter_change::raise_level && what.id == 0)
+    return;
   ruling verdict;
   if (what.kind == voter_change::look) {
     verdict = judge(what);

@@ -13,6 +13,7 @@
 #include "libpaxtor/paxos/config.hpp"
 #include "libpaxtor/paxos/output.hpp"
 #include "libpaxtor/registry/level.hpp"
+#include "libpaxtor/session/voter/founding.hpp"
 #include "libpaxtor/session/voter/voter_news.hpp"
 #include "libpaxtor/session/wire/messages.hpp"
 
@@ -68,6 +69,9 @@ public:
   /// V1: the cluster's level as applied here. `current`: this voter has applied the entry of the
   /// leader's epoch, and its `founding` is not about to raise the level.
   void level_is(std::uint64_t level, bool current);
+
+  /// What the voters have reported of their builds.
+  [[nodiscard]] voter_levels levels() const;
 
   /// What this voter says of itself: its node's name and where it listens.
   void introduce(std::string name, std::string address);
