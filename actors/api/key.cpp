@@ -26,6 +26,22 @@ void key::parse_into(nlohmann::json& value) const {
   value = nlohmann::json::parse(text_);
 }
 
+void key::check_range(const nlohmann::json& value, std::int64_t lowest, std::uint64_t highest) {
+  if (!value.is_number() && !value.is_boolean())
+    return; // The conversion says what is wrong.
+  // The parser makes a signed integer only of a negative number.
+  const bool fits = value.is_number_unsigned()
+                      ? value.get<std::uint64_t>() <= highest
+                      : value.is_number_integer() && value.get<std::int64_t>() >= lowest;
+  constexpr int number_overflow = 406;
+  if (!fits)
+    throw nlohmann::json::out_of_range::create(
+      number_overflow,
+      "the key has " + value.dump() + ", which is no integer from " + std::to_string(lowest)
+        + " to " + std::to_string(highest) + ": read it as a wider type",
+      &value);
+}
+
 key key::of(bool value) {
   return of(nlohmann::json(value));
 }

@@ -4,8 +4,10 @@
 /// Keys: JSON values that name locks, singletons and entries. At most 4 KiB in canonical form.
 
 #include <concepts>
+#include <cstddef>
 #include <cstdint>
 #include <initializer_list>
+#include <limits>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -40,7 +42,8 @@ public:
   key(const T& value) : key(of(value)) {}
 
   /// What people type: JSON if it begins with `{`, `[` or `"`, is a plain decimal (`42`, `-7`,
-  /// `1.50`) or `true`, `false`, `null`; else `text` as a JSON string: `12e4` and `007` are text.
+  /// `1.5`) or `true`, `false`, `null`; else `text` as a JSON string: `12e4` and `007` are text.
+  /// A word that would lose characters, such as `1.10`, is not ok().
   [[nodiscard]] static key from_user(std::string_view text);
 
   /// The inverse of `text`.
@@ -59,11 +62,12 @@ public:
   }
 
   /// Its value, such as `as<std::string>()` or `as<std::pair<std::string, int>>()`. Throws
-  /// nlohmann::json::exception if it has another type, or is not ok(). Numbers are cast unchecked.
+  /// nlohmann::json::exception if it has another type, does not fit an integer, or is not ok().
   template <class T, class Json = nlohmann::json>
   [[nodiscard]] T as() const {
     Json value;
     parse_into(value);
+    check_integers<T>(value);
     return value.template get<T>();
   }
 
@@ -95,6 +99,29 @@ private:
   PAXTOR_JSON_ABI static key of(const nlohmann::json& value);
   /// The parser would add seconds to the compilation of each file that calls `as`.
   PAXTOR_JSON_ABI void parse_into(nlohmann::json& value) const;
+
+  /// The JSON library casts numbers, so the keys 1 and 4294967297 would be one `int`.
+  template <class T, class Json>
+  static void check_integers(const Json& value) {
+    if constexpr (std::integral<T> && !std::same_as<T, bool>) {
+      check_range(value, std::numeric_limits<T>::min(), std::numeric_limits<T>::max());
+    } else if constexpr (requires { typename T::mapped_type; }) {
+      if (value.is_object())
+        for (const auto& member : value)
+          check_integers<typename T::mapped_type>(member);
+    } else if constexpr (requires { typename T::value_type; }) {
+      if (value.is_array())
+        for (const auto& element : value)
+          check_integers<typename T::value_type>(element);
+    } else if constexpr (requires { std::tuple_size<T>::value; }) {
+      [&value]<std::size_t... Is>(std::index_sequence<Is...>) {
+        (check_integers<std::tuple_element_t<Is, T>>(value.at(Is)), ...);
+      }
+      (std::make_index_sequence<std::tuple_size<T>::value>{});
+    }
+  }
+  PAXTOR_JSON_ABI static void check_range(const nlohmann::json& value, std::int64_t lowest,
+                                          std::uint64_t highest);
 
   std::string text_;
   std::string problem_;
