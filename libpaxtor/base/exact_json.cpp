@@ -115,24 +115,6 @@ bool is_longer_text_of(double rounded, const decimal& meant) {
              && std::isnormal(rounded) && std::trunc(rounded) != rounded);
 }
 
-/// `-?(0|[1-9][0-9]*)([.][0-9]+)?`: how people write a number that is one. Not 12e4, which may be
-/// the hash of a commit, and not 007.
-bool is_plain_decimal(std::string_view text) {
-  const auto skip = [&text](std::string_view set, std::size_t most) {
-    const auto end = std::min({text.find_first_not_of(set), text.size(), most});
-    text.remove_prefix(end);
-    return end;
-  };
-  constexpr std::string_view digits = "0123456789";
-  constexpr auto all = std::string_view::npos;
-  skip("-", 1);
-  if (skip("0", 1) == 0 && skip(digits, all) == 0)
-    return false;
-  if (skip(".", 1) != 0 && skip(digits, all) == 0)
-    return false;
-  return text.empty();
-}
-
 /// The parser takes a zero byte for the end of the text: `42`, a zero and more would be 42.
 problem zero_byte(std::size_t at) {
   return {"not valid JSON: a NUL byte at byte " + std::to_string(at + 1)
@@ -295,6 +277,52 @@ result<nlohmann::json> parse_typed_json(std::string_view text, std::size_t max_d
   if (const auto zero = text.find('\0'); zero != std::string_view::npos)
     return zero_byte(zero);
   return nlohmann::json(std::string{text});
+}
+
+bool is_plain_decimal(std::string_view text) {
+  const auto skip = [&text](std::string_view set, std::size_t most) {
+    const auto end = std::min({text.find_first_not_of(set), text.size(), most});
+    text.remove_prefix(end);
+    return end;
+  };
+  constexpr std::string_view digits = "0123456789";
+  constexpr auto all = std::string_view::npos;
+  skip("-", 1);
+  if (skip("0", 1) == 0 && skip(digits, all) == 0)
+    return false;
+  if (skip(".", 1) != 0 && skip(digits, all) == 0)
+    return false;
+  return text.empty();
+}
+
+std::string word_of_number(const nlohmann::json& number) {
+  if (!number.is_number_float())
+    return number.dump();
+  char text[32];
+  const auto written =
+    std::to_chars(text, text + sizeof text, number.get<double>(), std::chars_format::scientific);
+  auto [negative, digits, exponent] = decimal_of({text, written.ptr});
+  if (exponent >= 0) {
+    digits.append(static_cast<std::size_t>(exponent), '0');
+  } else {
+    const auto fraction = static_cast<std::size_t>(-exponent);
+    if (digits.size() <= fraction)
+      digits.insert(0, fraction + 1 - digits.size(), '0');
+    digits.insert(digits.size() - fraction, 1, '.');
+  }
+  return (negative ? "-" : "") + digits;
+}
+
+result<nlohmann::json> parse_typed_id(std::string_view text, std::size_t max_depth) {
+  auto value = parse_typed_json(text, max_depth);
+  if (!value || value->is_string() || value->is_structured())
+    return value;
+  const auto word = word_of_number(*value);
+  if (text == word || text == value->dump())
+    return value;
+  const auto quoted = nlohmann::json(text).dump();
+  return problem{"the word " + quoted + " is ambiguous: write '" + quoted + "' for the text, or "
+                 + word + " for the JSON value"};
 }
 
 bool is_written_as(double value, const nlohmann::json& number) {

@@ -42,6 +42,18 @@ parse_exact_json(std::string_view text, std::size_t max_depth,
 parse_typed_json(std::string_view text, std::size_t max_depth,
                  double_texts doubles = double_texts::shortest);
 
+/// As `parse_typed_json`, but it refuses a word that would lose characters: the version `1.10` is
+/// not the version `1.1`.
+[[nodiscard]] result<nlohmann::json> parse_typed_id(std::string_view text, std::size_t max_depth);
+
+/// `-?(0|[1-9][0-9]*)([.][0-9]+)?`: how people write a number that is one. Not 12e4, which may be
+/// the hash of a commit, and not 007.
+[[nodiscard]] bool is_plain_decimal(std::string_view text);
+
+/// The shortest plain decimal that is read as this number: `0.00001`, not `1e-05`.
+/// REQUIRES: `number` is from `parse_exact_json`.
+[[nodiscard]] std::string word_of_number(const nlohmann::json& number);
+
 /// True if `value`, rounded to as many digits as `number` has, is that number. So the float that is
 /// nearest to 0.1 is written as 0.1, but no float is written as 16777217.
 /// REQUIRES: `number` is a finite number.

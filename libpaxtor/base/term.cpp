@@ -113,7 +113,7 @@ result<term> term::parse(std::string_view text) {
 result<term> term::from_user(std::string_view text) {
   if (text.empty())
     return problem{"the key is empty; name the resource to lock, such as stock/42"};
-  const auto value = parse_typed_json(text, max_term_depth);
+  const auto value = parse_typed_id(text, max_term_depth);
   return value ? from_json(*value) : result<term>{problem{value.why()}};
 }
 

@@ -36,7 +36,7 @@ public:
   /// member named twice, a number that cannot be held exactly.
   [[nodiscard]] static result<term> parse(std::string_view text);
 
-  /// What an operator types (parse_typed_json): `stock/42` and `"stock/42"` are the same term, `42`
+  /// What an operator types (parse_typed_id): `stock/42` and `"stock/42"` are the same term, `42`
   /// is a number, `12e4` is text. Never empty.
   [[nodiscard]] static result<term> from_user(std::string_view text);
 

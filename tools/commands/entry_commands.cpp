@@ -49,7 +49,7 @@ int run_get(const entry_args& args, std::chrono::milliseconds patience) {
 
 int run_put(const entry_args& args, std::chrono::milliseconds patience) {
   const auto where = typed_key(args.key);
-  const auto value = parse_typed_json(args.value, max_term_depth);
+  const auto value = parse_typed_id(args.value, max_term_depth);
   if (!value)
     return complain("the value: " + value.why(), exit_usage);
   const auto node = join_for_command(args.given, "put");
