@@ -6,6 +6,7 @@
 #include <string_view>
 #include <tuple>
 
+#include "libpaxtor/base/key_id.hpp"
 #include "libpaxtor/registry/reports.hpp"
 
 namespace paxtor::storage {
@@ -365,10 +366,13 @@ void event_tables::add_past(const event& what, std::vector<past_owner>& owners) 
 key_history event_tables::find(const registry::query_history& what, key_history known) {
   auto& owners = known.owners;
   std::uint64_t looked = 0;
-  {
+  // R23: a lock's events have the spelling of its record.
+  auto spellings = other_spellings(what.key);
+  spellings.insert(spellings.begin(), what.key);
+  for (const auto& key : spellings) {
     auto row = db_.use("SELECT body FROM keys JOIN events USING(id) WHERE key = ? "
                        "ORDER BY id DESC");
-    row.bind(std::string_view{what.key.text()});
+    row.bind(std::string_view{key.text()});
     while (row.step()) {
       if (looked > max_looked_at || owners.size() > registry::max_listed) {
         known.more = true;
@@ -377,7 +381,9 @@ key_history event_tables::find(const registry::query_history& what, key_history 
       const auto together = read_events(row.bytes(0));
       looked += together.size();
       for (auto x = together.rbegin(); x != together.rend(); ++x) {
-        if (x->what.key != what.key.text())
+        const bool of_lock =
+          x->what.kind == event_kind::lock_granted || x->what.kind == event_kind::lock_freed;
+        if (x->what.key != key.text() || (key != what.key && !of_lock))
           continue;
         if (x->what.kind != event_kind::message_order)
           add_past(x->what, owners);

@@ -71,6 +71,11 @@ public:
   }
   /// True if `find` would read the store.
   [[nodiscard]] bool needs_read(state_kind kind, const term& key) const;
+  /// True if `find` would return null without reading the store that is in use.
+  [[nodiscard]] bool is_known_absent(state_kind kind, const term& key) const {
+    const auto pos = map_of(kind).find(key);
+    return pos != map_of(kind).end() && !pos->second.kept;
+  }
   /// Visits the cells from the canonical text `from` on, and keeps none of them in memory. It
   /// skips most of those that do not match `filter`, but not all.
   void scan(state_kind kind, const std::string& from, bool with_parts, const row_labels& filter,

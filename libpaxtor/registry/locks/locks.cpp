@@ -4,6 +4,7 @@
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
+#include "libpaxtor/base/key_id.hpp"
 
 namespace paxtor::registry {
 
@@ -35,6 +36,8 @@ lock_it locks::add(lock_it before, const std::string& key) {
   const auto added = locks_.try_emplace(before, key);
   added->second.who = owners_.end();
   added->second.next = locks_.end();
+  if (auto id = unquoted_key(key))
+    quoted_.emplace(std::move(*id), added->first);
   return added;
 }
 
@@ -42,6 +45,8 @@ void locks::drop(lock_it key) {
   key_bytes_ -= key->first.size();
   if (!unserved_.empty())
     unserved_.erase(key->first);
+  if (auto id = quoted_.empty() ? std::nullopt : unquoted_key(key->first))
+    quoted_.erase({std::move(*id), key->first});
   locks_.erase(key);
 }
 
@@ -161,8 +166,9 @@ void locks::drop_tally(session_id who) {
 
 // -- acquire --------------------------------------------------------------------------------------
 
-acquire_result locks::acquire(index at, owner_id who, seq of, const std::vector<term>& keys,
-                              acquire_mode mode, lock_terms terms, std::vector<grant_note>& notes) {
+acquire_result locks::acquire_records(index at, owner_id who, seq of, const std::vector<term>& keys,
+                                      acquire_mode mode, lock_terms terms,
+                                      std::vector<grant_note>& notes) {
   // For each key: its lock, or where a new one goes.
   found_.clear();
   auto me = owners_.find(who);

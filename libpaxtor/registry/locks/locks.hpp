@@ -133,7 +133,7 @@ public:
   /// The delay in ms that a holder of the key has asked for; 0: none.
   [[nodiscard]] std::uint64_t delay_of(std::string_view key, owner_id owner) const;
 
-  /// R13: while this is on, each key that is granted or freed is noted by its `key_number`.
+  /// R13: while this is on, each key that is granted or freed is noted by its id's `key_number`.
   void track_changes(bool on) { tracks_changes_ = on; }
   [[nodiscard]] std::vector<std::uint64_t> take_changes() { return std::exchange(changes_, {}); }
 
@@ -173,7 +173,12 @@ public:
   [[nodiscard]] std::size_t owners() const { return owners_.size(); }
   [[nodiscard]] bool empty() const { return locks_.empty() && owners_.empty(); }
 
-  /// Null if nobody holds or waits for it.
+  /// The cluster has reached this feature level.
+  void use_level(std::uint64_t level) { level_ = level; }
+  /// R23: the record of the key, or else that of another spelling. `all().end()` if nobody holds or
+  /// waits for it.
+  [[nodiscard]] lock_map::const_iterator record_of(const term& key) const;
+  /// The same; null if there is none.
   [[nodiscard]] const lock* find(const term& key) const;
   /// The exclusive or shared holders that are not `is_free`, the oldest first.
   [[nodiscard]] std::vector<key_holder> holders_of(const lock& key) const;
@@ -204,6 +209,13 @@ public:
   [[nodiscard]] bool load(image_reader& in);
 
 private:
+  /// R23: for each key the spelling that its record has, or will have. None: that is `keys`.
+  [[nodiscard]] std::optional<std::vector<term>>
+  spellings_in_use(const std::vector<term>& keys) const;
+  /// REQUIRES: as `acquire`, and no key has a record under another spelling.
+  acquire_result acquire_records(index at, owner_id who, seq of, const std::vector<term>& keys,
+                                 acquire_mode mode, lock_terms terms,
+                                 std::vector<grant_note>& notes);
   [[nodiscard]] bool may_take(lock_it key, owner_it me) const;
   [[nodiscard]] bool is_next(lock_it key, owner_it me, std::uint32_t holders) const;
   /// How `me` holds the key, if it does. An exclusive lock counts as the seat in slot 0.
@@ -285,6 +297,9 @@ private:
 
   event_recorder& events_;
   lock_map locks_;
+  /// R23: the id and the key of each record whose key has quotes that its id has not.
+  std::set<std::pair<std::string, std::string_view>> quoted_;
+  std::uint64_t level_ = 0;
   owner_map owners_;
   seat_table seats_{locks_};
   /// Places whose `holders` is above 1.

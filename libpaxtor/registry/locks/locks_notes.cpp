@@ -1,6 +1,7 @@
 // What people are told of locks: when they were granted, and what their owners say of themselves.
 // No rule reads it.
 
+#include "libpaxtor/base/key_id.hpp"
 #include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/registry/locks/locks.hpp"
 
@@ -28,7 +29,7 @@ void locks::note_granted(lock_it key, std::uint64_t asked) {
 
 void locks::note_change(lock_it key) {
   if (tracks_changes_)
-    changes_.push_back(key_number(key->first));
+    changes_.push_back(key_number(id_of(key->first)));
 }
 
 void locks::save_notes(image_writer& out) const {

@@ -103,7 +103,7 @@ std::uint64_t locks::held_by(owner_id who, std::uint64_t most) const {
 }
 
 const lock* locks::find(const term& key) const {
-  auto pos = locks_.find(key.text());
+  auto pos = record_of(key);
   return pos != locks_.end() ? &pos->second : nullptr;
 }
 

@@ -4,17 +4,29 @@
 #include <algorithm>
 #include <type_traits>
 
+#include "libpaxtor/base/key_id.hpp"
 #include "libpaxtor/registry/machine/machine_impl.hpp"
 
 namespace paxtor::registry {
 
 namespace {
 
+/// R23: whether the search for a cell under another spelling may read the store.
+bool may_read_twins(const cell_cache& cache, state_kind kind, const term& key) {
+  return cache.is_known_absent(kind, key)
+         && std::ranges::any_of(other_spellings(key),
+                                [&](const term& twin) { return cache.needs_read(kind, twin); });
+}
+
 /// Whether applying the command may read the store.
 template <class Command>
 bool may_read(const cell_cache& cache, const Command& cmd) {
   if constexpr (std::is_same_v<Command, save>)
-    return cache.needs_read(cmd.kind, cmd.key) || cache.has_spill(cmd.kind, cmd.key);
+    return cache.needs_read(cmd.kind, cmd.key) || cache.has_spill(cmd.kind, cmd.key)
+           || (cmd.kind == state_kind::lock && may_read_twins(cache, cmd.kind, cmd.key));
+  else if constexpr (std::is_same_v<Command, resolve>)
+    return cache.needs_read(state_kind::singleton, cmd.name)
+           || may_read_twins(cache, state_kind::singleton, cmd.name);
   else if constexpr (std::is_same_v<Command, started>)
     return cache.needs_read(state_kind::singleton, cmd.name)
            || std::ranges::any_of(cmd.more, [&cache](const started::instance& one) {

@@ -141,6 +141,7 @@ bool machine::impl::load(const blob& image, bool share) {
   if (!share)
     in.share({});
   level = front->level;
+  held.use_level(level);
   singletons.use_level(level);
   states.use_level(level);
   enter(front->phase);

@@ -45,6 +45,7 @@ void machine::impl::run(index, const set_level& command, outcome& out) {
 void machine::impl::raise_level(std::uint64_t next, std::uint64_t shared_ttl_ms, outcome& out) {
   convert_old_state(next, shared_ttl_ms, out);
   level = next;
+  held.use_level(level);
   singletons.use_level(level);
   states.use_level(level);
 }

@@ -157,16 +157,15 @@ lock_report machine::impl::report_of(const std::string& key, const lock& x, cons
 }
 
 lock_report machine::impl::ask(const query_holders& query, const silences&) const {
-  const auto* x = held.find(query.key);
-  return x != nullptr ? report_of(query.key.text(), *x, {}, 0, max_holders) : lock_report{};
+  const auto x = held.record_of(query.key);
+  return x != held.all().end() ? report_of(x->first, x->second, {}, 0, max_holders) : lock_report{};
 }
 
 lock_report machine::impl::ask(const query_why& what, const silences& silent) const {
   lock_report result;
-  if (const auto* x = held.find(what.key))
-    result = report_of(what.key.text(), *x, silent, max_waiting_shown, max_holders);
-  else
-    result.key = what.key.text();
+  if (const auto x = held.record_of(what.key); x != held.all().end())
+    result = report_of(x->first, x->second, silent, max_waiting_shown, max_holders);
+  result.key = what.key.text();
   result.singleton = ask(query_name{what.key}, silent);
   for (const auto kind : {state_kind::singleton, state_kind::lock})
     if (const auto* kept = states.find(kind, what.key))

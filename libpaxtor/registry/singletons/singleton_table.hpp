@@ -167,6 +167,8 @@ private:
   // -- singleton_table_cells.cpp -----------------------------------------------------------------
 
   [[nodiscard]] refusal check_cell_type(const resolve& cmd) const;
+  /// R23: refuses a key without a record or a cell, if another spelling has one of the same type.
+  [[nodiscard]] refusal check_twins(const resolve& cmd) const;
   /// C5: starts at most `most` singletons that sleep and are due at this time of day.
   void wake_due(index at, std::uint64_t unix_ms, std::uint64_t most, effect_list& out);
   /// An operator has stopped the singleton, and no instance of it is left.

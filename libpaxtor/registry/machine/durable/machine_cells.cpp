@@ -5,8 +5,10 @@
 #include <utility>
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/base/key_id.hpp"
 #include "libpaxtor/registry/machine/machine_impl.hpp"
 #include "libpaxtor/registry/old_levels.hpp"
+#include "libpaxtor/registry/one_id.hpp"
 
 namespace paxtor::registry {
 
@@ -19,6 +21,17 @@ bool any_host_reads(const sessions& hosts, const std::string& type, cell_format 
     const auto& host = entry.second;
     return host.open && host.hosts_type(type) && reads_schema(host, {spec, format});
   });
+}
+
+/// R23: refuses a holder's first save if its lock has a state under another spelling. An operator
+/// may import such a pair.
+refusal check_lock_twins(const cells& states, const registry::save& cmd) {
+  if (cmd.by_operator || cmd.parts.empty() || states.find(state_kind::lock, cmd.key) != nullptr)
+    return {};
+  for (const auto& twin : other_spellings(cmd.key))
+    if (states.find(state_kind::lock, twin) != nullptr)
+      return {status::invalid, describe_twin("this lock's state", cmd.key, twin)};
+  return {};
 }
 
 } // namespace
@@ -80,6 +93,8 @@ void machine::impl::run(index at, session& from, const registry::save& cmd, answ
   cell_source source;
   auto refused =
     of_lock ? check_lock_writer(from, cmd) : singletons.check_writer(from, cmd, source);
+  if (of_lock && refused.code == status::ok && level >= one_id_level)
+    refused = check_lock_twins(states, cmd);
   // R1: the log may have two saves of one holder in the wrong order. The first one then counts as
   // made just before the second, which has replaced it.
   const bool overtaken = of_lock && cmd.repeatable()

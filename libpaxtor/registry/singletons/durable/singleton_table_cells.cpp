@@ -6,8 +6,10 @@
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
+#include "libpaxtor/base/key_id.hpp"
 #include "libpaxtor/registry/interface_codes.hpp"
 #include "libpaxtor/registry/old_levels.hpp"
+#include "libpaxtor/registry/one_id.hpp"
 #include "libpaxtor/registry/singletons/singleton_table.hpp"
 
 namespace paxtor::registry {
@@ -49,11 +51,21 @@ refusal singleton_table::check_writer(const session& from, const registry::save&
 
 refusal singleton_table::check_cell_type(const resolve& cmd) const {
   const auto* kept = cells_.find(state_kind::singleton, cmd.name);
-  if (kept == nullptr || kept->type == cmd.spec.type)
+  if (kept == nullptr)
+    return level_ >= one_id_level ? check_twins(cmd) : refusal{};
+  if (kept->type == cmd.spec.type)
     return {};
   return {status::type_mismatch, "its saved state belongs to the type " + kept->type + ", not "
                                    + cmd.spec.type
                                    + "; use another name or that type, or run paxtor state erase"};
+}
+
+refusal singleton_table::check_twins(const resolve& cmd) const {
+  for (const auto& twin : other_spellings(cmd.name))
+    if (type_of(twin) == cmd.spec.type)
+      return {status::type_mismatch,
+              describe_twin("a singleton of the type " + cmd.spec.type, cmd.name, twin)};
+  return {};
 }
 
 void singleton_table::wake_time_moved(index at, const term& name, effect_list& out) {
