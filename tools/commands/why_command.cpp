@@ -6,6 +6,8 @@
 
 #include <CLI/CLI.hpp>
 
+#include "libpaxtor/base/key_id.hpp"
+#include "libpaxtor/base/text.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/owners.hpp"
 #include "tools/cli/query.hpp"
@@ -50,8 +52,9 @@ void print_if_unreachable(const lock_holder& holder) {
 }
 
 void print_holder(const std::string& name, const lock_holder& holder) {
-  std::cout << name << " is held by " << show_owner(holder) << show_since(holder.at) << ", token "
-            << holder.token << (holder.kind == ownership::strict ? ", strict" : "") << ".\n";
+  std::cout << printable(name) << " is held by " << show_owner(holder) << show_since(holder.at)
+            << ", token " << holder.token << (holder.kind == ownership::strict ? ", strict" : "")
+            << ".\n";
   if (const auto& from = holder.taken_from)
     std::cout << "  Taken from node " << printable(from->node) << ": " << ending(from->reason)
               << (from->detail.empty() ? "" : " (" + printable(from->detail) + ")") << ".\n";
@@ -59,7 +62,7 @@ void print_holder(const std::string& name, const lock_holder& holder) {
     std::cout << "  Its node is gone, and the lock is strict: only proof that the owner has ended "
                  "frees it.\n"
                  "  The owner may still run. If you know that it has ended: paxtor release --force "
-              << name << "\n";
+              << key_word(name) << "\n";
     return;
   }
   print_if_unreachable(holder);
@@ -78,8 +81,8 @@ std::string show_sharing(std::uint32_t max_holders) {
 }
 
 void print_shared(const std::string& name, const std::vector<lock_holder>& holders) {
-  std::cout << name << " has " << holders.size() << (holders.size() == 1 ? " holder" : " holders")
-            << ":\n";
+  std::cout << printable(name) << " has " << holders.size()
+            << (holders.size() == 1 ? " holder" : " holders") << ":\n";
   for (const auto& holder : holders) {
     std::cout << "  slot " << holder.slot << ": " << show_owner(holder) << show_since(holder.at)
               << ", token " << holder.token << show_sharing(holder.max_holders)
@@ -87,7 +90,7 @@ void print_shared(const std::string& name, const std::vector<lock_holder>& holde
     if (!holder.session_open)
       std::cout << "    Its node is gone, but the owner may still run. If you know that it has "
                    "ended: paxtor release --force --node "
-                << printable(holder.node) << ' ' << name << '\n';
+                << shell_word(holder.node) << ' ' << key_word(name) << '\n';
   }
   for (const auto& holder : holders)
     print_if_unreachable(holder);
@@ -213,7 +216,7 @@ void print_senders(const std::string& name, const waiting_senders& senders) {
     std::cout << "  Durable messages of " << printable(sender)
               << " start it again after each quarantine: " << count << ".\n";
   if (!senders.counts.empty() || !senders.is_complete)
-    std::cout << "  List all messages to it with: paxtor messages --to " << name << "\n";
+    std::cout << "  List all messages to it with: paxtor messages --to " << key_word(name) << "\n";
 }
 
 /// Asks all hosts of the key's type, because a record stays on its host when the singleton moves.
@@ -264,9 +267,9 @@ int run_why(const why_args& args, std::chrono::milliseconds patience) {
   }
   const auto name = printable(about.text());
   if (!answer.shared_by.empty())
-    print_shared(name, answer.shared_by);
+    print_shared(about.text(), answer.shared_by);
   else if (answer.holder)
-    print_holder(name, *answer.holder);
+    print_holder(about.text(), *answer.holder);
   else if (answer.delayed_count > 0)
     std::cout << name << " is not held.\n";
   else if (answer.state == lock_state::reserved)
@@ -283,7 +286,7 @@ int run_why(const why_args& args, std::chrono::milliseconds patience) {
   print_waiting(answer);
   if (answer.singleton)
     print_singleton(*answer.singleton);
-  print_senders(name, senders);
+  print_senders(about.text(), senders);
   for (const auto& state : answer.saved) {
     if (state.kind == state_kind::singleton && !answer.singleton)
       std::cout << "As a singleton it is not running. "
