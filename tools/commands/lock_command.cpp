@@ -17,6 +17,7 @@
 #include <CLI/CLI.hpp>
 
 #include "libpaxtor/base/characters.hpp"
+#include "libpaxtor/base/key_id.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "net/caf/runtime/exit_note.hpp"
 #include "net/telemetry/log.hpp"
@@ -181,7 +182,7 @@ std::string enclosing_keys() {
 void warn_of_own_parent(const std::vector<key>& wanted, bool exclusive) {
   for (const auto& text : split(enclosing_keys(), '\n')) {
     if (std::any_of(wanted.begin(), wanted.end(),
-                    [&](const key& one) { return one.text() == text; }))
+                    [&](const key& one) { return id_of(one.text()) == id_of(text); }))
       complain("an enclosing 'paxtor lock' already holds " + text
                  + ": if both use the same cluster, this "
                  + (exclusive ? "is a deadlock" : "can be a deadlock"),
@@ -326,7 +327,7 @@ int run_lock(const lock_args& args, const command_line& line) {
     variables.front() = "PAXTOR_TOKEN=" + std::to_string(held->token());
     if (has_slot)
       std::ranges::replace(variables, slot_variable(wanted), slot_variable(wanted, &*held));
-    job_state job{args.job, *node, incoming, *held, wanted.front()};
+    job_state job{args.job, *node, incoming, *held, wanted};
     if (auto not_run = job.begin(variables))
       end = std::move(*not_run);
     else
@@ -449,7 +450,8 @@ loses its lease, they are all killed before another owner can get the lock (stat
 'paxtor lock' inside COMMAND is a separate owner, and deadlocks between the two are not
 detected: lock all keys in one call, or give the inner one a --timeout.
 
-The cluster keeps the last 64 marks and the state file, under the first KEY.
+The cluster keeps the last 64 marks and the state file, under the first KEY. A mark also counts
+for the same keys in another order.
 
 Examples:
   paxtor lock stock/42 --timeout 30s -- sh -c './deploy --fence $PAXTOR_TOKEN'

@@ -7,6 +7,7 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <set>
 #include <system_error>
 #include <utility>
 
@@ -15,8 +16,11 @@
 #include <caf/scoped_actor.hpp>
 
 #include "libpaxtor/base/cbor.hpp"
+#include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/base/json.hpp"
+#include "libpaxtor/base/key_id.hpp"
 #include "libpaxtor/registry/durable/cell.hpp"
+#include "libpaxtor/registry/one_id.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/progress.hpp"
 #include "tools/cli/temporary_directory.hpp"
@@ -38,8 +42,32 @@ bool is_job_state(const nlohmann::json& value) {
     return false;
   const auto marks = value.find("marks");
   const auto content = value.find("file");
-  return (marks == value.end() || marks->is_array())
+  const auto runs = value.find("runs");
+  return (marks == value.end() || marks->is_array()) && (runs == value.end() || runs->is_array())
          && (content == value.end() || content->is_string() || content->is_binary());
+}
+
+std::string digest_of_run(const std::optional<std::string>& mark, const std::vector<key>& names) {
+  if (!mark || names.size() < 2)
+    return {};
+  std::set<std::string> ids;
+  for (const auto& name : names)
+    ids.insert(id_of(name.text()));
+  constexpr std::size_t bytes = 16;
+  return to_hex(sha256(json_text(nlohmann::json::array({*mark, ids}))).substr(0, bytes));
+}
+
+/// Whether the array `member` of a lock's state has this text.
+bool state_lists(const nlohmann::json& state, const char* member, const std::string& text) {
+  const auto list = state.find(member);
+  return list != state.end()
+         && std::find(list->begin(), list->end(), nlohmann::json(text)) != list->end();
+}
+
+void append_recent(nlohmann::json& list, const std::string& text) {
+  list.push_back(text);
+  if (list.size() > max_marks)
+    list.erase(list.begin(), list.end() - static_cast<std::ptrdiff_t>(max_marks));
 }
 
 /// What the lock's state counts towards the quota.
@@ -67,12 +95,15 @@ std::string job_options::sample_variable() {
   return "PAXTOR_STATE=" + state_directory_pattern() + state_file_name;
 }
 
-job_state::job_state(job_options options, client& node, signals& incoming, grant held, key name)
+job_state::job_state(job_options options, client& node, signals& incoming, grant held,
+                     std::vector<key> names)
     : options_(std::move(options)),
       node_(node),
       incoming_(incoming),
       held_(std::move(held)),
-      name_(std::move(name)) {}
+      names_(std::move(names)),
+      name_(names_.front()),
+      run_digest_(digest_of_run(options_.mark, names_)) {}
 
 job_state::~job_state() {
   remove_file();
@@ -83,7 +114,7 @@ std::optional<verdict> job_state::begin(std::vector<std::string>& variables) {
     return std::nullopt;
   try {
     load();
-    if (has_mark()) {
+    if (has_mark() || has_run_in_other_order()) {
       summarize("skipped");
       // Only people are told: cron would mail the line from every host.
       const auto line = "the mark '" + *options_.mark + "' is saved; the command was not run";
@@ -149,16 +180,39 @@ Answer job_state::request(const char* step, Ask ask) {
   throw failure{describe(error), lost ? exit_lock_lost : exit_failure};
 }
 
+document job_state::load(const key& name) {
+  return request<document>("waiting for the cluster to send the state",
+                           [&](auto& self) { return node_.api().load(self, held_, name); });
+}
+
 void job_state::load() {
-  auto loaded = request<document>("waiting for the cluster to send the state",
-                                  [&](auto& self) { return node_.api().load(self, held_, name_); });
-  if (!loaded.found)
+  auto loaded = load(name_);
+  if (!loaded.found) {
+    // The cluster would refuse the save, but only after the command has run.
+    const auto own = term::from_canonical(name_.text());
+    for (const auto& twin : other_spellings(own))
+      if (load(key::from_text(twin.text())).found)
+        throw failure{registry::describe_twin("this lock's state", own, twin), exit_usage};
     return;
+  }
   if (!is_job_state(loaded.value))
     throw failure{"another program has saved a state for the lock " + name_.text()
                     + ": use another key, or run 'paxtor state erase --lock KEY'",
                   exit_failure};
   saved_ = std::move(loaded.value);
+}
+
+bool job_state::has_run_in_other_order() {
+  if (run_digest_.empty())
+    return false;
+  for (auto name = names_.begin() + 1; name != names_.end(); ++name) {
+    auto spellings = other_spellings(term::from_canonical(name->text()));
+    spellings.push_back(term::from_canonical(name->text()));
+    for (const auto& spelling : spellings)
+      if (state_lists(load(key::from_text(spelling.text())).value, "runs", run_digest_))
+        return true;
+  }
+  return false;
 }
 
 // Without this check, a full quota would let every host run the command, and then refuse its mark.
@@ -197,18 +251,15 @@ void job_state::summarize(const std::string& result, const std::string& cause) {
 }
 
 bool job_state::has_mark() const {
-  const auto marks = saved_.find("marks");
-  return options_.mark && marks != saved_.end()
-         && std::find(marks->begin(), marks->end(), nlohmann::json(*options_.mark)) != marks->end();
+  return options_.mark && state_lists(saved_, "marks", *options_.mark);
 }
 
 nlohmann::json job_state::with_mark() const {
   auto next = saved_;
   if (options_.mark && !has_mark()) {
-    auto& marks = next["marks"];
-    marks.push_back(*options_.mark);
-    if (marks.size() > max_marks)
-      marks.erase(marks.begin(), marks.end() - static_cast<std::ptrdiff_t>(max_marks));
+    append_recent(next["marks"], *options_.mark);
+    if (!run_digest_.empty())
+      append_recent(next["runs"], run_digest_);
   }
   return next;
 }

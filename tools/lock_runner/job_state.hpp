@@ -3,7 +3,11 @@
 /// \file
 /// `paxtor lock --once` and `--state`: what one run of a command leaves for the next. It is the
 /// saved state of the lock, an object with the members "marks" (an array of strings, the oldest
-/// first) and "file" (a string, or bytes). Other members are kept.
+/// first), "file" (a string, or bytes) and "runs". Other members are kept.
+///
+/// A job with several keys saves under its first key, so another order of the keys must look under
+/// each of them. A mark there may belong to another job, though. So "runs" has a digest of the mark
+/// and of all keys for each of the last runs with several keys.
 
 #include <cstddef>
 #include <optional>
@@ -39,8 +43,9 @@ struct job_options {
 /// cluster, a signal ends the process. The state file is removed with this object.
 class job_state {
 public:
-  /// The state belongs to `name`, which is one of the keys of `held`.
-  job_state(job_options options, client& node, signals& incoming, grant held, key name);
+  /// `names` are the keys of `held` as they were typed. The state belongs to the first.
+  job_state(job_options options, client& node, signals& incoming, grant held,
+            std::vector<key> names);
   ~job_state();
   job_state(const job_state&) = delete;
   job_state& operator=(const job_state&) = delete;
@@ -61,7 +66,9 @@ private:
   /// These throw a `failure`.
   template <class Answer, class Ask>
   Answer request(const char* step, Ask ask);
+  [[nodiscard]] document load(const key& name);
   void load();
+  [[nodiscard]] bool has_run_in_other_order();
   void check_room(const nlohmann::json& next);
   void save(const nlohmann::json& next);
   void write_file();
@@ -77,7 +84,10 @@ private:
   client& node_;
   signals& incoming_;
   grant held_;
+  std::vector<key> names_;
   key name_;
+  /// This run in "runs". Empty without a mark, or with one key.
+  std::string run_digest_;
   /// As the cluster has it. An empty object stands for no state.
   nlohmann::json saved_ = nlohmann::json::object();
   std::string directory_;
