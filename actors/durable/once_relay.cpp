@@ -13,6 +13,7 @@
 #include <paxtor/once.hpp>
 
 #include "net/caf/remoting/calls.hpp"
+#include "net/caf/remoting/hang_ups.hpp"
 #include "net/caf/runtime/atoms.hpp"
 #include "net/caf/runtime/error_marks.hpp"
 #include "net/caf/runtime/open_request.hpp"
@@ -46,7 +47,10 @@ void send_hint(const caf::strong_actor_ptr& target, std::string hint, net::execu
                     context);
 }
 
-std::string hint_to_end_wait(const session::call_notes& notes) {
+/// An instance on this node sees the flag. Returns the hint, which tells another node.
+std::string hang_up(const session::call_notes& notes) {
+  if (notes.hung_up)
+    notes.hung_up->set();
   return std::string{session::end_wait_prefix} + std::to_string(notes.wait_ticket);
 }
 
@@ -61,8 +65,10 @@ std::shared_ptr<const session::call_notes> notes_with(const trace_context& trace
 session::call_notes notes_for_wait(const std::shared_ptr<const session::call_notes>& first,
                                    time_point since) {
   thread_local std::random_device random;
-  return {first ? first->trace : std::string{},
-          std::uniform_int_distribution<std::uint64_t>{1}(random), since};
+  return {.trace = first ? first->trace : std::string{},
+          .wait_ticket = std::uniform_int_distribution<std::uint64_t>{1}(random),
+          .waits_since = since,
+          .hung_up = net::make_hang_up_flag()};
 }
 
 session::once_caller::step step_after_reply(session::once_caller& rules, const caf::error& error,
@@ -149,7 +155,7 @@ void once_relay::end_wait_of_try(const caf::strong_actor_ptr& target, std::uint6
     return;
   auto& terms = posted->second.terms;
   terms.deadline = {net::deadline_now()};
-  auto hint = hint_to_end_wait(*terms.notes);
+  auto hint = hang_up(*terms.notes);
   guard.unlock();
   send_hint(target, std::move(hint), nullptr);
 }
@@ -161,7 +167,7 @@ void once_relay::end_wait_of_call(std::uint64_t number) {
     return;
   open->second.rules.end_wait(net::deadline_now());
   const auto target = open->second.target;
-  auto hint = hint_to_end_wait(*open->second.notes);
+  auto hint = hang_up(*open->second.notes);
   guard.unlock();
   send_hint(target, std::move(hint), nullptr);
 }

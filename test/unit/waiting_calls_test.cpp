@@ -42,6 +42,13 @@ struct letter_poll {
   duration time_left = 10s;
 };
 
+struct played_hang_up final : hang_up_flag {
+  void set() override { has_hung_up = true; }
+  [[nodiscard]] bool is_set() const override { return has_hung_up; }
+
+  bool has_hung_up = false;
+};
+
 struct waiting_world : turn_world {
   // -- what the test chooses ----------------------------------------------------------------------
   time_point clock = first_moment;
@@ -49,6 +56,8 @@ struct waiting_world : turn_world {
   duration handler_time{};
   /// The calls whose callers have left.
   std::set<int> left;
+  /// By the numbers of the calls.
+  std::map<int, std::shared_ptr<played_hang_up>> hang_ups;
   /// Each call that gets its letter also writes a row.
   bool writes_rows = false;
 
@@ -97,10 +106,13 @@ struct waiting_world : turn_world {
     return !is<call_result::not_yet>(outcome);
   }
 
+  std::shared_ptr<hang_up_flag> hang_up_of(int number) {
+    return hang_ups.emplace(number, std::make_shared<played_hang_up>()).first->second;
+  }
   void add(const letter_poll& poll) {
     calls.add({poll.ticket != 0 ? poll.ticket : static_cast<std::uint64_t>(poll.number),
                poll.kind != 0 ? poll.kind : static_cast<unsigned char>(poll.wanted),
-               clock - poll.waited, clock + poll.time_left},
+               clock - poll.waited, clock + poll.time_left, hang_up_of(poll.number)},
               std::make_unique<polling_call>(*this, poll));
     calls.after_turn();
   }
@@ -257,6 +269,35 @@ TEST_CASE_FIXTURE(waiting_world, "C21: a call whose caller has left takes nothin
   CHECK((runs == numbers{2, 3} && answered == numbers{2} && ended.empty()));
   calls.return_all();
   CHECK(ended == std::map<int, wait_end>{{3, wait_end::returned}});
+}
+
+TEST_CASE_FIXTURE(waiting_world, "C21: a hang-up counts before its hint has come") {
+  add_all({{1}, {2}, {3}, {4}});
+  hang_up_of(1)->set();
+  hang_up_of(4)->set();
+  put("a");
+  settle();
+  CHECK((runs == numbers{2, 3} && answered == numbers{2}));
+  CHECK(ended == std::map<int, wait_end>{{1, wait_end::timed_out}, {4, wait_end::timed_out}});
+  CHECK(held_ends.size() == 2);
+  calls.end(1);
+  put("a");
+  CHECK((answered == numbers{2, 3} && calls.empty()));
+}
+
+TEST_CASE_FIXTURE(waiting_world, "C21: a try whose caller has gone while it queued does not run") {
+  put("a");
+  SUBCASE("it has hung up") {
+    hang_up_of(1)->set();
+  }
+  SUBCASE("its node has left") {
+    left = {1};
+  }
+  add({1});
+  // A timeout would say that no earlier instance has run it either.
+  CHECK((has_ended(1, wait_end::returned) && runs.empty() && calls.empty()));
+  add({2});
+  CHECK(answered == numbers{2});
 }
 
 TEST_CASE_FIXTURE(waiting_world, "C21: beyond the limit, only a call that must wait is refused") {

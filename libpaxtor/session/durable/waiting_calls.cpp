@@ -10,6 +10,14 @@
 
 namespace paxtor::session {
 
+namespace {
+
+bool has_hung_up(const waiting_calls::terms& wait) {
+  return wait.hung_up && wait.hung_up->is_set() && !canary("HUNG_UP_CALL_RUNS");
+}
+
+} // namespace
+
 void waiting_calls::add(const terms& wait, std::unique_ptr<waiter> call) {
   // An earlier try must not run after this one has told its caller that nothing was done.
   const auto ticket_of = [](const entry& waiting) { return waiting.wait.ticket; };
@@ -19,6 +27,9 @@ void waiting_calls::add(const terms& wait, std::unique_ptr<waiter> call) {
     erase(copy);
   }
   after_turn();
+  // It is no timeout: a try may have run at an earlier instance, which only its node knows.
+  if (has_hung_up(wait) || call->has_left())
+    return end(*call, wait_end::returned);
   if (call->run())
     return;
   for (auto next = calls_.begin(); calls_.size() >= max_waiting_calls && next != calls_.end();)
@@ -84,7 +95,13 @@ bool waiting_calls::may_run() {
 bool waiting_calls::run(entry& waiting) {
   if (waiting.seen == turns_->changes())
     return false;
-  if (waiting.call->has_left() || waiting.call->run())
+  if (waiting.call->has_left())
+    return true;
+  if (has_hung_up(waiting.wait)) {
+    end(*waiting.call, wait_end::timed_out);
+    return true;
+  }
+  if (waiting.call->run())
     return true;
   waiting.seen = turns_->changes();
   return false;

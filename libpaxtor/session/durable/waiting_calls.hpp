@@ -13,6 +13,7 @@
 
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/session/durable/reply_gate.hpp"
+#include "libpaxtor/session/singleton/call_terms.hpp"
 
 namespace paxtor::session {
 
@@ -50,6 +51,7 @@ public:
 };
 
 /// Nothing of a waiting call is saved. After a move or a crash, its caller's node sends it again.
+/// The next instance cannot know which calls are on their way, so it orders only those that it has.
 ///
 /// Each change may let any of them through, but to run a thousand handlers after each change would
 /// take all of the instance's time. So there are two steps:
@@ -65,6 +67,8 @@ public:
     std::uint64_t kind = 0;
     time_point since{};
     time_point until{};
+    /// As in call_notes. The call does not run once this is set. It may be null.
+    std::shared_ptr<hang_up_flag> hung_up{};
   };
 
   /// REQUIRES: `turns` outlives this.

@@ -13,6 +13,21 @@
 
 namespace paxtor::session {
 
+/// C21: set when the caller of a waiting call has hung up. The hint that ends the wait queues in the
+/// instance's mailbox, and a message ahead of it may bring a job. So the instance reads this flag.
+class hang_up_flag {
+public:
+  hang_up_flag() = default;
+  virtual ~hang_up_flag() = default;
+  hang_up_flag(const hang_up_flag&) = delete;
+  hang_up_flag& operator=(const hang_up_flag&) = delete;
+  hang_up_flag(hang_up_flag&&) = delete;
+  hang_up_flag& operator=(hang_up_flag&&) = delete;
+
+  virtual void set() = 0;
+  [[nodiscard]] virtual bool is_set() const = 0;
+};
+
 /// Few calls have these.
 struct call_notes {
   /// As the header traceparent. Empty: none.
@@ -24,6 +39,8 @@ struct call_notes {
   time_point waits_since{};
   /// The client has sent no idempotency key, and the caller's node has added one for the wait.
   bool has_added_key = false;
+  /// Null without a ticket. The caller's node and the host each have their own.
+  std::shared_ptr<hang_up_flag> hung_up{};
 };
 
 struct call_terms {

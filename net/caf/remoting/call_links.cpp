@@ -384,6 +384,7 @@ void call_links::read_batch(link& by, const caf::node_id& from, std::string_view
         on_call(by, from, *item);
         break;
       case item_kind::hint:
+        by.waits.on_hint(item->content);
         on_hint(*item);
         break;
       case item_kind::first_call:
@@ -416,6 +417,7 @@ void call_links::on_note(link& from, const session::call_item& item) {
   from.notes->wait_ticket = item.number;
   from.notes->waits_since = deadline_now() - time_from_peer(item.target);
   from.notes->has_added_key = !item.content.empty();
+  from.notes->hung_up = from.waits.flag_of(item.number);
 }
 
 arrival call_links::take_arrival(link& from, const session::call_item& call) {

@@ -18,6 +18,7 @@
 #include "libpaxtor/session/singleton/open_requests.hpp"
 #include "net/caf/bytes/user_content.hpp"
 #include "net/caf/remoting/calls.hpp"
+#include "net/caf/remoting/hang_ups.hpp"
 #include "net/caf/remoting/wire_broker.hpp"
 #include "net/caf/runtime/wake_batch.hpp"
 #include "net/caf/runtime/weak_timer.hpp"
@@ -92,6 +93,7 @@ private:
     std::shared_ptr<session::call_notes> notes{};
     /// It belongs to the next message.
     session::call_item envelope{};
+    hang_ups waits{};
   };
 
   struct written_content {
