@@ -23,6 +23,15 @@ std::string name_of_wait(const state_call& call) {
   return "wait " + std::to_string(call.wait.ticket);
 }
 
+class modelled_hang_up final : public session::hang_up_flag {
+public:
+  void set() override { is_set_ = true; }
+  [[nodiscard]] bool is_set() const override { return is_set_; }
+
+private:
+  bool is_set_ = false;
+};
+
 } // namespace
 
 class instance_model::waiting_call final : public session::waiter {
@@ -62,12 +71,14 @@ bool instance_model::is_met(const std::optional<wait_condition>& condition) cons
 
 auto instance_model::say_not_yet(const state_call& call)
   -> std::variant<session::call_reply, session::turn_failure> {
+  // It comes first, because it is refused after an alarm, a message or an action.
+  const auto refusal = turns_.on_not_yet();
   if (!all_.calm && random_.chance(30)) {
     if (call.action != state_call::kind::read)
       change(call);
     spoil();
   }
-  if (const auto refusal = turns_.on_not_yet())
+  if (refusal)
     return session::turn_failure{session::turn_failure::kind::limit, refusal->text, errc::invalid};
   return session::call_reply{};
 }
@@ -96,7 +107,7 @@ void instance_model::add_waiter(const state_call& call, const durable_model::rep
   const auto since = now - call.wait.waited;
   const session::waiting_calls::terms terms{
     call.wait.ticket, call.condition.value_or(wait_condition{}).handler, since,
-    session::end_of_wait(since, now + call.wait.time_left)};
+    session::end_of_wait(since, now + call.wait.time_left), std::make_shared<modelled_hang_up>()};
   open_waits_.emplace(++last_wait_, open_wait{call, answer, has_left, terms});
   waiters_.add(terms, std::make_unique<waiting_call>(*this, last_wait_));
   answer_dropped_calls();
@@ -155,7 +166,14 @@ void instance_model::answer_dropped_calls() {
 
 void instance_model::end_wait(std::uint64_t ticket) {
   mark_as_over(ticket);
-  waiters_.end(ticket);
+  for (const auto& [number, open] : open_waits_)
+    if (open.terms.ticket == ticket)
+      open.terms.hung_up->set();
+  // The hint itself waits in the mailbox.
+  later(draw(random_, 0us, all_.how.delay_max), [ticket](instance_model& self) {
+    self.mark_as_over(ticket);
+    self.waiters_.end(ticket);
+  });
 }
 
 void instance_model::return_waiters() {

@@ -290,8 +290,6 @@ TEST_CASE_FIXTURE(turn_world, "C21: a turn that says not yet leaves nothing, and
   const auto outcome = call(incoming, [this] {
     append("undone");
     put_row("undone");
-    turns->rows().set_alarm(now + hour);
-    after_save([this] { return append("action"), turn_result{}; });
     CHECK_FALSE(turns->is_not_yet());
     CHECK_FALSE(turns->on_not_yet());
     CHECK(turns->is_not_yet());
@@ -300,7 +298,7 @@ TEST_CASE_FIXTURE(turn_world, "C21: a turn that says not yet leaves nothing, and
   CHECK((is<call_result::not_yet>(outcome) && !outcome.held && !turns->is_not_yet()));
   save_all();
   CHECK((value == "saved" && stored.version == version && turns->changes() == changes));
-  CHECK((actions.empty() && requests_dropped == 1 && turns->rows().alarm_ms() == 0));
+  CHECK(turns->rows().table().all().empty());
   CHECK(undone == 0); // It is no failure, so nobody is warned.
   CHECK(is<call_result::handled>(request("!", incoming)));
 }
@@ -316,6 +314,92 @@ TEST_CASE_FIXTURE(turn_world,
   CHECK((is<call_result::not_yet>(outcome) && !outcome.held));
   save_all();
   CHECK(saved_value() == "unsaved");
+}
+
+TEST_CASE_FIXTURE(turn_world, "C21: not yet is refused if it would drop work, and names that") {
+  std::string work;
+  bool has_sent_request = false;
+  std::function<void()> order = [] {};
+  SUBCASE("a job") {
+    work = "run_job";
+    order = [this] { queue(true); };
+  }
+  SUBCASE("a durable message") {
+    work = "send_durably";
+    order = [this] { queue(false); };
+  }
+  SUBCASE("the withdrawal of a request") {
+    work = "cancel_request";
+    queue(false);
+    order = [this] { REQUIRE(turns->rows().cancel("told", "") == 1); };
+  }
+  SUBCASE("the alarm") {
+    work = "set_alarm";
+    order = [this] { turns->rows().set_alarm(now + hour); };
+  }
+  SUBCASE("another time of the alarm") {
+    work = "set_alarm";
+    turns->rows().set_alarm(now + 2 * hour);
+    order = [this] { turns->rows().set_alarm(now + hour); };
+  }
+  SUBCASE("a named alarm") {
+    work = "set_alarm";
+    order = [this] { REQUIRE(turns->rows().set_alarm({"due", "7", now + hour}).why.empty()); };
+  }
+  SUBCASE("an action") {
+    work = "after_save";
+    order = [this] { after_save(code); };
+  }
+  SUBCASE("a response") {
+    work = ".then";
+    has_sent_request = true;
+  }
+  (void)call({}, [&] {
+    order();
+    const auto refusal = turns->on_not_yet(has_sent_request);
+    CHECK(refusal.value_or(problem{""}).text.find(work) != std::string::npos);
+    CHECK_FALSE(turns->is_not_yet());
+    return thrown;
+  });
+  CHECK(undone == 1);
+}
+
+TEST_CASE_FIXTURE(turn_world, "C21: not yet takes back edits, beside the work of earlier turns") {
+  const auto set_alarms = [this](std::uint64_t due_ms) {
+    turns->rows().set_alarm(due_ms);
+    REQUIRE(turns->rows().set_alarm({"due", "7", due_ms}).why.empty());
+  };
+  (void)call({}, [&] {
+    set_alarms(now + hour);
+    queue(true);
+    after_save(code);
+    return turn_result{};
+  });
+  std::function<void()> edit = [] {};
+  SUBCASE("it only reads") {}
+  SUBCASE("it edits the value, a map and the tag") {
+    edit = [this] {
+      append("undone");
+      put_row("undone");
+      REQUIRE(turns->rows().set_tag("undone").why.empty());
+    };
+  }
+  SUBCASE("it sets alarms to the times that they have") {
+    edit = [&] { set_alarms(now + hour); };
+  }
+  SUBCASE("it cancels alarms") {
+    edit = [&] { set_alarms(0); };
+  }
+  SUBCASE("it erases the state") {
+    edit = [this] { turns->on_erase(); };
+  }
+  CHECK(is<call_result::not_yet>(call({}, [&] {
+    edit();
+    CHECK_FALSE(turns->on_not_yet());
+    return turn_result{};
+  })));
+  CHECK(turns->rows().alarm_ms() == now + hour);
+  CHECK(turns->rows().alarm_ms("due", "7") == now + hour);
 }
 
 TEST_CASE_FIXTURE(turn_world, "C21: a handler that throws after not yet has failed") {

@@ -56,14 +56,33 @@ std::uint64_t turn_runner::read_clocks() {
 
 // -- for the user's code --------------------------------------------------------------------------
 
-std::optional<problem> turn_runner::on_not_yet() {
+std::optional<problem> turn_runner::on_not_yet(bool has_sent_request) {
   if (!instance_.settings().transactional)
     return problem{"not_yet undoes its handler: remove `transactional = false` from this type"};
   if (!turn_ || (turn_->cause != turn_cause::request && turn_->cause != turn_cause::json_call))
     return problem{"only the handler of a request or a call can say not_yet: keep this work in "
                    "the state, and do it in the handler that makes it possible"};
+  // The caller would wait for the result of work that never begins.
+  if (const auto* work = has_sent_request ? "the .then of a request" : ordered_work())
+    return problem{std::string{"not_yet undoes its handler, and would drop "} + work
+                   + ": do that in an earlier call, or check the condition first"};
   turn_->is_not_yet = true;
   return std::nullopt;
+}
+
+// An edit is no such work, and neither is a cancelled alarm: a handler may try a change, and leave
+// it to not_yet to take it back.
+const char* turn_runner::ordered_work() const {
+  const auto& changed = instance_.rows();
+  if (changed.alarm_ms() != 0 && changed.alarm_ms() != turn_->earlier_alarm_ms)
+    return "its set_alarm";
+  for (const auto& name : changed.table().changed_in_turn()) {
+    if (name.starts_with(outbox_prefix))
+      return "its run_job, send_durably, request_durably or cancel_request";
+    if (read_alarm(changed.table(), name))
+      return "its set_alarm";
+  }
+  return new_actions_.size() > turn_->earlier_actions ? "its after_save" : nullptr;
 }
 
 void turn_runner::on_edit() {
@@ -187,7 +206,7 @@ void turn_runner::make_room_in_save() {
 void turn_runner::begin_turn(turn_cause cause) {
   make_room_in_save();
   driver_->keep_requests();
-  turn_ = open_turn{new_actions_.size(), cause, changes_};
+  turn_ = open_turn{new_actions_.size(), cause, changes_, rows().alarm_ms()};
 }
 
 turn_result turn_runner::check_value() {

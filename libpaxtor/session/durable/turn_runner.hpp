@@ -44,7 +44,8 @@ public:
   /// Call it for each change of the value or the rows. Calls that wait run again after it.
   void on_change() { ++changes_; }
   /// C21: this turn will be undone when its handler has returned. Returns why it cannot.
-  [[nodiscard]] std::optional<problem> on_not_yet();
+  /// `has_sent_request`: the handler has sent an ordinary request, and expects its response.
+  [[nodiscard]] std::optional<problem> on_not_yet(bool has_sent_request = false);
   [[nodiscard]] bool is_not_yet() const { return turn_ && turn_->is_not_yet; }
   /// Call it before the value changes.
   void on_edit();
@@ -131,6 +132,7 @@ private:
     std::size_t earlier_actions = 0;
     turn_cause cause = turn_cause::request;
     std::uint64_t earlier_changes = 0;
+    std::uint64_t earlier_alarm_ms = 0;
     bool is_not_yet = false;
     value_before before{};
   };
@@ -162,6 +164,8 @@ private:
   void make_room_in_save();
   void begin_turn(turn_cause cause);
   [[nodiscard]] value_before keep_value();
+  /// Names the work that this turn has ordered for later, for people. Null: there is none.
+  [[nodiscard]] const char* ordered_work() const;
   [[nodiscard]] turn_result check_value();
   /// False: the value cannot be brought back.
   [[nodiscard]] bool undo_turn();

@@ -163,6 +163,13 @@ void forget_new_requests(caf::scheduled_actor& self) {
   }
 }
 
+bool has_new_requests(caf::scheduled_actor& self) {
+  auto& awaited = self.*&response_handlers::awaited_responses_;
+  auto& others = self.*&response_handlers::multiplexed_responses_;
+  return (!awaited.empty() && !is_intercepted(std::get<1>(awaited.front())))
+         || (!others.empty() && !is_intercepted(handlers_in(std::prev(others.end())->second)));
+}
+
 caf::message without_first(const caf::message& values) {
 #if CAF_VERSION_MAJOR < 1
   return values.drop(1);

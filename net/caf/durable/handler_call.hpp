@@ -83,6 +83,8 @@ void intercept_responses(caf::scheduled_actor& self,
 /// Forgets the requests whose handlers `intercept_responses` has not replaced yet. CAF drops their
 /// responses. Only `self` may call it.
 void forget_new_requests(caf::scheduled_actor& self);
+/// Whether that would forget any.
+[[nodiscard]] bool has_new_requests(caf::scheduled_actor& self);
 
 /// REQUIRES: `values` is not empty.
 [[nodiscard]] caf::message without_first(const caf::message& values);

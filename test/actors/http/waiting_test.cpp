@@ -14,6 +14,7 @@
 #include <paxtor/testing.hpp>
 
 #include "libpaxtor/session/durable/waiting_calls.hpp"
+#include "net/caf/remoting/hang_ups.hpp"
 #include "test/actors/http/web.hpp"
 
 namespace http_waiting_test {
@@ -28,6 +29,9 @@ namespace {
 std::atomic<int> said_not_yet = 0;
 /// While it is set, a handler that says "not yet" does not return.
 std::atomic<bool> holds_handlers = false;
+/// The runs of the handler that puts a job. While `holds_puts` is set, it does not return.
+std::atomic<int> began_puts = 0;
+std::atomic<bool> holds_puts = false;
 
 caf::behavior queue(paxtor::durable<std::vector<int>>* self) {
   const auto not_yet = [self] {
@@ -37,7 +41,11 @@ caf::behavior queue(paxtor::durable<std::vector<int>>* self) {
   };
   self->on_alarm([](paxtor::wall_time) {});
   return {
-    [self](inc_atom, int job) { self->edit().push_back(job); },
+    [self](inc_atom, int job) {
+      ++began_puts;
+      (void)eventually([] { return !holds_puts; });
+      self->edit().push_back(job);
+    },
     [=](caf::get_atom) -> caf::result<int> {
       // This edit must be undone, and must wake no other call.
       auto& jobs = self->edit();
@@ -81,6 +89,42 @@ caf::behavior sender(paxtor::durable<std::string>* self) {
   };
 }
 
+/// Its state is 0 at first, -1 while its work goes on, and then the result.
+caf::behavior report(paxtor::durable<int>* self) {
+  const auto finish = [self](int pages) { self->edit() = pages; };
+  self->on_answer("render", finish, [](const caf::error&) {});
+  self->on_alarm([finish](paxtor::wall_time) { finish(7); });
+  const auto start = [=](const std::string& how) {
+    if (self->state() != 0)
+      return;
+    self->edit() = -1;
+    const auto other = paxtor::cluster::of(self->system()).name("q", "queue");
+    if (how == "run_job")
+      self->run_job("render", 7);
+    else if (how == "set_alarm")
+      self->set_alarm(self->now());
+    else if (how == "request_durably")
+      self->request_durably("render", other, caf::ok_atom_v, 0);
+    else if (how == "after_save")
+      self->after_save([finish] { finish(7); });
+    else
+      self->request(other, 60s, caf::ok_atom_v, 0).then(finish);
+  };
+  return {
+    [=](caf::put_atom, const std::string& how) { start(how); },
+    [=](caf::get_atom, const std::string& how) -> caf::result<int> {
+      start(how);
+      if (self->state() < 0)
+        return self->not_yet();
+      return self->state();
+    },
+  };
+}
+
+caf::expected<int> render(const paxtor::once& /*key*/, int pages) {
+  return pages;
+}
+
 /// The voter and both hosts take calls.
 struct queues {
   explicit queues(std::chrono::milliseconds idle = 2min)
@@ -92,12 +136,17 @@ struct queues {
           paxtor::durable_options type{.idle = idle};
           paxtor::add_durable_type(config, "sender", sender, type);
           paxtor::add_durable_type(config, "no-undo", queue, {.transactional = false});
+          paxtor::add_durable_type(
+            config, "report", report,
+            {.jobs = {{"render", render}},
+             .calls = {{"get", json_call<int(caf::get_atom, std::string)>}}});
           type.calls = {{"put", json_call<void(inc_atom, int)>},
                         {"take", json_call<int(caf::get_atom)>},
                         {"size", json_call<int(caf::ok_atom, int)>}};
           paxtor::add_durable_type(config, "queue", queue, type);
         }}) {
     holds_handlers = false;
+    holds_puts = false;
     REQUIRE(post("q/size", "0").status == 200);
   }
 
@@ -265,6 +314,40 @@ TEST_CASE_FIXTURE(queues, "C21: a poller that has gone takes no job") {
   CHECK(post("q/size", "0").json()["reply"] == 1);
 }
 
+TEST_CASE_FIXTURE(queues, "C21: a hang-up overtakes a job that its busy queue already has") {
+  choose_each_node();
+  // So both keys run on one host.
+  cluster.node(cluster.host_of("q").name() == "n1" ? "n2" : "n1").drain();
+  REQUIRE(post("r/size", "0").status == 200);
+  auto& gone = poll();
+  auto& next = poll();
+  const int before = began_puts;
+  holds_puts = true;
+  caf::anon_send(handle(), inc_atom::value, 77);
+  REQUIRE(eventually([&] { return began_puts > before; }));
+  ::shutdown(gone.fd(), SHUT_WR);
+  // This call takes the same way to the host, behind the hang-up.
+  REQUIRE(post("r/size", "0").status == 200);
+  holds_puts = false;
+  REQUIRE(next_answer(gone).status == 412);
+  CHECK(next_answer(next).json()["reply"] == 77);
+}
+
+TEST_CASE("C21: a link flags the wait that a hint ends, and forgets those that are over") {
+  paxtor::net::hang_ups waits;
+  const auto first_try = waits.flag_of(12);
+  const auto second_try = waits.flag_of(12);
+  const auto other = waits.flag_of(1);
+  for (std::uint64_t ticket = 100; ticket < 1000; ++ticket)
+    (void)waits.flag_of(ticket);
+  CHECK(waits.size() <= 6);
+  for (const auto* hint : {"12", "end wait ", "end wait x", "end wait 13", "end wait 999"})
+    waits.on_hint(hint);
+  CHECK_FALSE(first_try->is_set());
+  waits.on_hint("end wait 12");
+  CHECK((first_try->is_set() && second_try->is_set() && !other->is_set()));
+}
+
 TEST_CASE_FIXTURE(queues, "C21: a pipelined request does not end the wait before it") {
   auto& client = begin_held_poll("q");
   // So unread bytes are in the socket when the node begins to watch for a hang-up.
@@ -371,6 +454,27 @@ TEST_CASE_FIXTURE(queues, "C21: callers that cannot wait hear what to do") {
   REQUIRE(node->request_once<void>(durable_sender, inc_atom::value));
   const auto heard = node->request_once<std::string>(durable_sender, caf::get_atom_v);
   CHECK(heard.value().find("only the handler of a request or a call") != std::string::npos);
+}
+
+TEST_CASE_FIXTURE(queues, "C21: a call that starts work and says not_yet hears of its mistake") {
+  // The last two ask for the size of this queue.
+  for (int job = 0; job < 7; ++job)
+    put(job);
+  for (const std::string how : {"run_job", "set_alarm", "after_save", "request_durably", ".then"}) {
+    CAPTURE(how);
+    const auto report = node->cluster().name("report " + how, "report");
+    const auto refused = node->request_once<int>(report, caf::get_atom_v, how);
+    REQUIRE(paxtor::code_of(refused.error()) == errc::invalid);
+    CHECK(paxtor::describe(refused.error()).find(how) != std::string::npos);
+    // As the error advises.
+    REQUIRE(node->request_once<void>(report, caf::put_atom_v, how));
+    CHECK(node->request_once<int>(report, caf::get_atom_v, how) == 7);
+  }
+  const auto called =
+    send_raw(port(), post_bytes("report/r/get", R"("run_job")", "Connection: close\r\n"));
+  CHECK(called.status == 400);
+  CHECK(called.json()["outcome"] == "not_done");
+  CHECK(called.body.find("do that in an earlier call") != std::string::npos);
 }
 
 TEST_CASE_FIXTURE(queues, "C21: a key refuses waiters beyond its limit, and serves other calls") {
