@@ -177,7 +177,8 @@ public:
   /// timeout. The caller then gets `timed_out`. Calls with JSON, `request_once` and
   /// `request_retrying` wait, and a plain request gets `busy` at once. Such a handler must return
   /// its reply: it has no sender to make a promise to.
-  /// ERRORS: throws `state_error` unless this is a request or call to a `transactional` type.
+  /// ERRORS: throws `state_error` unless this is a request or call to a `transactional` type, or if
+  /// the undo would drop a job, a durable message, an alarm, an `after_save` or a `.then`.
   [[nodiscard]] caf::error not_yet();
 
   /// Sets handlers for the messages that the behavior takes neither with nor without their
