@@ -249,34 +249,27 @@ auto durable_core::run_json_call(const json_call& call) -> std::optional<call_an
   using session::call_result;
   using session::turn_failure;
   const auto subject = [&call] { return "'" + shortened(call.name) + "'"; };
-  caf::message returned;
-  // A call that cannot be converted takes a turn too: the next host may know it if this one closes.
-  const auto handler = [&]() -> std::variant<session::call_reply, turn_failure> {
-    if (!call.message)
-      return session::call_reply{true};
-    const actors::turn_tracer::run traced{tracer_, call.trace, span_kind::request, queued_since()};
+  const auto invoke = [&]() -> handler_result {
     if (auto* const named = tracer_.span_of_turn())
       named->name = call.name;
-    try {
-      auto values = call_handler(*call.message, call.key.key.empty() ? nullptr : &call.key);
-      if (!values)
-        return turn_failure{
-          turn_failure::kind::no_handler,
-          values.why()
-            + (catch_all_ == catch_all::present ? "" : ": give json_call the handler's parameters"),
-          errc::none, subject()};
-      if (turns_.is_not_yet())
-        return session::call_reply{};
-      returned = *values ? **values
-                         : caf::make_message(net::lost_reply(
-                           "was not returned: the handler of a json_call must not delegate it, or "
-                           "make a promise"));
-      return session::call_reply{true, call.incoming.key ? packed(returned) : std::nullopt};
-    } catch (...) {
-      return caught(subject());
-    }
+    auto values = call_handler(*call.message, call.key.key.empty() ? nullptr : &call.key);
+    if (!values)
+      return turn_failure{
+        turn_failure::kind::no_handler,
+        values.why()
+          + (catch_all_ == catch_all::present ? "" : ": give json_call the handler's parameters"),
+        errc::none, subject()};
+    if (*values)
+      return handler_reply{values.take()};
+    return handler_reply{caf::make_message(net::lost_reply(
+      "was not returned: the handler of a json_call must not delegate it, or make a promise"))};
   };
-  const auto [outcome, held] = turns_.on_call(call.incoming, std::cref(handler));
+  // A call that cannot be converted takes a turn too: the next host may know it if this one closes.
+  call_to_run steps{call.incoming, call.trace, nullptr, std::cref(subject)};
+  if (call.message)
+    steps.invoke = std::cref(invoke);
+  const auto finished = run_call(steps);
+  const auto& [outcome, held] = finished.result;
   if (std::holds_alternative<call_result::not_yet>(outcome))
     return std::nullopt;
 
@@ -284,7 +277,7 @@ auto durable_core::run_json_call(const json_call& call) -> std::optional<call_an
   auto values = std::visit(
     paxos::overloaded{
       [&](call_result::handled) {
-        return call.message ? json_of_reply(sys, *call.offer, returned)
+        return call.message ? json_of_reply(sys, *call.offer, *finished.reply)
                             : caf::make_message(call.message.error());
       },
       [&](const call_result::repeated& repeat) {
@@ -312,9 +305,8 @@ auto durable_core::run_json_call(const json_call& call) -> std::optional<call_an
     },
     outcome);
   const bool is_error = !call_succeeded(values);
-  if (is_error && !std::holds_alternative<turn_failure>(outcome)
-      && !std::holds_alternative<call_result::instance_ends>(outcome))
-    meter_->count_error();
+  if (is_error)
+    count_error_reply(finished.result);
   return call_answer{std::move(values), held, is_error};
 }
 

@@ -125,6 +125,29 @@ private:
     std::optional<actors::request_timer::handled_request> timed{};
   };
 
+  /// The handler of a call has returned.
+  struct handler_reply {
+    /// None: it has made a promise, or has delegated.
+    std::optional<caf::message> values{};
+    bool has_receiver = true;
+  };
+  using handler_result = std::variant<handler_reply, session::turn_failure>;
+
+  /// All that differs between a message, a call with JSON, and a call that waits.
+  struct call_to_run {
+    const session::incoming_call& incoming;
+    const trace_context& trace;
+    /// Calls the handler, and throws what that throws. Empty: the call takes a turn without one.
+    std::function<handler_result()> invoke;
+    /// Names the call if it has thrown.
+    std::function<std::string()> subject;
+  };
+  struct finished_call {
+    session::call_result result;
+    /// The handler's. It counts only if the call was `handled`.
+    std::optional<caf::message> reply{};
+  };
+
   /// What a run of a call has come to.
   struct call_answer {
     caf::message values;
@@ -215,8 +238,12 @@ private:
                                                    const session::call_result& result);
   /// Names the span of the current turn, if it has one.
   void describe_span(const net::message_shape& shape, const std::optional<caf::message>& reply);
-  [[nodiscard]] std::variant<session::call_reply, session::turn_failure>
-  run_handler(net::handler_call& call, bool has_key);
+  /// Takes a call through its turn.
+  [[nodiscard]] finished_call run_call(const call_to_run& call);
+  /// Counts a reply that is an error, unless the failure of its turn has been counted.
+  void count_error_reply(const session::call_result& result);
+  /// Calls the handler of the current message, which has no idempotency key. That copies nothing.
+  [[nodiscard]] handler_result invoke_in_place(net::handler_call& call);
   void on_delivery(net::handler_call& call);
   void on_order(net::handler_call& call);
   [[nodiscard]] caf::error error_of(session::call_refusal refusal, const std::string& key) const;

@@ -109,13 +109,71 @@ caf::message durable_core::reply_without_handler(const session::incoming_call& i
     result.outcome);
 }
 
+auto durable_core::run_call(const call_to_run& call) -> finished_call {
+  finished_call finished;
+  const auto turn = [&]() -> std::variant<session::call_reply, session::turn_failure> {
+    if (!call.invoke)
+      return session::call_reply{true};
+    const actors::turn_tracer::run traced{tracer_, call.trace, span_kind::request, queued_since()};
+    try {
+      auto outcome = call.invoke();
+      if (auto* failure = std::get_if<session::turn_failure>(&outcome))
+        return std::move(*failure);
+      if (turns_.is_not_yet())
+        return session::call_reply{};
+      auto& returned = std::get<handler_reply>(outcome);
+      finished.reply = std::move(returned.values);
+      return session::call_reply{returned.has_receiver,
+                                 call.incoming.key ? packed(finished.reply) : std::nullopt};
+    } catch (...) {
+      return caught(call.subject());
+    }
+  };
+  finished.result = turns_.on_call(call.incoming, std::cref(turn));
+  return finished;
+}
+
+void durable_core::count_error_reply(const session::call_result& result) {
+  using session::call_result;
+  if (!std::holds_alternative<session::turn_failure>(result.outcome)
+      && !std::holds_alternative<call_result::instance_ends>(result.outcome)
+      && !std::holds_alternative<call_result::not_yet>(result.outcome))
+    meter_->count_error();
+}
+
 void durable_core::on_plain_message(net::handler_call& call) {
   using session::call_result;
-  const auto& element = *self_->current_mailbox_element();
+  auto& element = *self_->current_mailbox_element();
   const bool is_request = element.mid.is_request();
   const auto incoming = describe_message(call.message);
-  const auto handler = [&] { return run_handler(call, incoming.key.has_value()); };
-  const auto result = turns_.on_call(incoming, std::cref(handler));
+  // A message with a key is taken out of the element, because its handler may take no key.
+  std::optional<caf::message> keyed;
+  const auto invoke = [&]() -> handler_result {
+    answer_path_ = net::answer_path{element};
+    if (!incoming.key)
+      return invoke_in_place(call);
+    call.outcome = net::handler_call::status::handled;
+    const bool had_sender = element.sender != nullptr;
+    auto returned = call_handler(keyed.emplace(net::take_content(element)), nullptr);
+    if (!returned)
+      return session::turn_failure{session::turn_failure::kind::no_handler, returned.why()};
+    // A handler that makes a promise takes the sender, whatever it returns.
+    if (had_sender && !element.sender)
+      return handler_reply{std::nullopt, false};
+    const bool is_read = has_receiver(element, *returned);
+    return handler_reply{returned.take(), is_read};
+  };
+  const auto subject = [&] {
+    const auto values = keyed ? net::without_first(*keyed) : net::take_content(element);
+    return "(" + net::names_of(self_->system(), values) + ")";
+  };
+  auto [result, returned] =
+    run_call({incoming, trace_of_request(), std::cref(invoke), std::cref(subject)});
+  // The gate answers unless the handler has taken the sender, and the gate's errors are true.
+  if (element.sender)
+    answer_path_.set_has_changed(false);
+  answer_path_ = {};
+  call.reply = std::move(returned);
   const auto& [outcome, held] = result;
 
   if (!std::holds_alternative<call_result::handled>(outcome)) {
@@ -136,57 +194,26 @@ void durable_core::on_plain_message(net::handler_call& call) {
   }
 
   const bool is_error = call.reply && call.reply->match_elements<caf::error>();
-  if (is_error && !std::holds_alternative<session::turn_failure>(outcome)
-      && !std::holds_alternative<call_result::not_yet>(outcome))
-    meter_->count_error();
+  if (is_error)
+    count_error_reply(result);
   if (held && has_receiver(element, call.reply))
     reply({self_->make_response_promise(), *std::exchange(call.reply, std::nullopt), handler_began_,
            is_error},
           held);
 }
 
-auto durable_core::run_handler(net::handler_call& call, bool has_key)
-  -> std::variant<session::call_reply, session::turn_failure> {
-  const actors::turn_tracer::run traced{tracer_, trace_of_request(), span_kind::request,
-                                        queued_since()};
+auto durable_core::invoke_in_place(net::handler_call& call) -> handler_result {
   const auto shape = terms_.notes ? net::message_shape{call.message} : net::message_shape{};
-  if (auto refusal = has_key ? admit_keyed_message() : std::nullopt)
-    return session::turn_failure{session::turn_failure::kind::no_handler, std::move(refusal->text)};
-  auto& element = *self_->current_mailbox_element();
-  const bool had_sender = element.sender != nullptr;
-  answer_path_ = net::answer_path{element};
-  // Set if the handler takes no key, and `call` has then lost its message.
-  std::optional<caf::message> rest;
-  const auto types = [&] {
-    return "(" + net::names_of(self_->system(), rest ? *rest : net::take_content(element)) + ")";
-  };
-  session::turn_result failure;
   try {
-    if (!has_key) {
-      if (!call.invoke(handlers_))
-        (void)invoke_fallback(call);
-    } else if (!call.invoke(handlers_)) {
-      net::handler_call keyless{rest.emplace(net::without_first(net::take_content(element)))};
-      if (rest->empty() || (!keyless.invoke(handlers_) && !invoke_fallback(keyless)))
-        failure = {session::turn_failure::kind::no_handler, "no handler takes " + types()};
-      call.outcome = net::handler_call::status::handled;
-      call.reply = std::move(keyless.reply);
-    }
+    if (!call.invoke(handlers_))
+      (void)invoke_fallback(call);
   } catch (...) {
-    failure = caught(types());
+    describe_span(shape, std::nullopt);
+    throw;
   }
   describe_span(shape, call.reply);
-  // The gate answers unless the handler has taken the sender, and the gate's errors are true.
-  if (element.sender)
-    answer_path_.set_has_changed(false);
-  answer_path_ = {};
-  if (failure)
-    return std::move(*failure);
-  // A handler that makes a promise takes the sender, whatever it returns.
-  if (has_key && had_sender && !element.sender)
-    call.reply.reset();
-  return session::call_reply{has_receiver(element, call.reply),
-                             has_key ? packed(call.reply) : std::nullopt};
+  const bool is_read = has_receiver(*self_->current_mailbox_element(), call.reply);
+  return handler_reply{std::move(call.reply), is_read};
 }
 
 void durable_core::describe_span(const net::message_shape& shape,

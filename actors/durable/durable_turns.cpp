@@ -137,7 +137,8 @@ result<std::optional<caf::message>> durable_core::call_handler(caf::message valu
       return std::move(call.reply);
     if (net::handler_call call{has_key ? other : values}; invoke_fallback(call))
       return std::move(call.reply);
-    return problem{"no handler takes (" + net::names_of(self_->system(), values) + ")"};
+    const auto& named = has_key && key == nullptr ? other : values;
+    return problem{"no handler takes (" + net::names_of(self_->system(), named) + ")"};
   };
   const net::message_shape shape{values};
   const auto began = actors::type_meter::clock::now();

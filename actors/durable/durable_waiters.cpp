@@ -104,34 +104,26 @@ void durable_core::on_waiting_request(net::handler_call& call) {
 auto durable_core::run_request(const caf::message& values, const session::incoming_call& incoming,
                                const trace_context& trace) -> std::optional<call_answer> {
   using session::call_result;
-  using session::turn_failure;
-  caf::message returned;
-  const auto handler = [&]() -> std::variant<session::call_reply, turn_failure> {
-    const actors::turn_tracer::run traced{tracer_, trace, span_kind::request};
-    try {
-      auto reply = call_handler(values, nullptr);
-      if (!reply)
-        return turn_failure{turn_failure::kind::no_handler, reply.why()};
-      if (turns_.is_not_yet())
-        return session::call_reply{};
-      returned = *reply ? **reply
-                        : caf::make_message(net::lost_reply(
-                          "was not returned: a handler that says not_yet must not delegate its "
-                          "request, or make a promise"));
-      return session::call_reply{true, incoming.key ? packed(returned) : std::nullopt};
-    } catch (...) {
-      return caught(net::message_shape{values}.text(self_->system()));
-    }
+  const auto invoke = [&]() -> handler_result {
+    auto returned = call_handler(values, nullptr);
+    if (!returned)
+      return session::turn_failure{session::turn_failure::kind::no_handler, returned.why()};
+    if (*returned)
+      return handler_reply{returned.take()};
+    return handler_reply{caf::make_message(net::lost_reply(
+      "was not returned: a handler that says not_yet must not delegate its request, or make a "
+      "promise"))};
   };
-  const auto result = turns_.on_call(incoming, std::cref(handler));
+  const auto subject = [&] { return net::message_shape{values}.text(self_->system()); };
+  auto [result, returned] = run_call({incoming, trace, std::cref(invoke), std::cref(subject)});
   if (std::holds_alternative<call_result::not_yet>(result.outcome))
     return std::nullopt;
   if (!std::holds_alternative<call_result::handled>(result.outcome))
     returned = reply_without_handler(incoming, result);
-  const bool is_error = returned.match_elements<caf::error>();
-  if (is_error && !std::holds_alternative<turn_failure>(result.outcome))
-    meter_->count_error();
-  return call_answer{std::move(returned), result.held, is_error};
+  const bool is_error = returned->match_elements<caf::error>();
+  if (is_error)
+    count_error_reply(result);
+  return call_answer{std::move(*returned), result.held, is_error};
 }
 
 void durable_core::add_waiter(const net::message_shape& shape, call_runner run) {
