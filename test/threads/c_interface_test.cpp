@@ -198,7 +198,8 @@ TEST_CASE("c: several keys, semaphores, readers and JSON keys") {
   CHECK(try_once(member, "42", options) == PAXTOR_OK);
   options = defaults();
   options.flags = PAXTOR_JSON_KEYS;
-  CHECK(try_once(member, "42", options) == PAXTOR_OK);
+  CHECK(try_once(member, "43", options) == PAXTOR_OK);
+  CHECK(try_once(member, "42", options) == PAXTOR_BUSY);
   CHECK(try_once(member, "\"42\"", options) == PAXTOR_BUSY);
   CHECK(try_once(member, "no JSON", options) == PAXTOR_INVALID);
   for (const auto lock : {other, both, reader})

@@ -127,14 +127,25 @@ TEST_CASE(
 
 TEST_CASE("a word is a number only if it is written as a plain decimal") {
   CHECK(typed("-7") == "-7");
-  CHECK(typed("1.0") == "1");
-  CHECK(typed("1.50") == "1.5");
-  CHECK(typed("-0.0") == "0");
+  CHECK(typed("1.5") == "1.5");
+  CHECK(typed("100") == "100");
+  CHECK(typed("0.00001") == "1e-05");
+  CHECK(typed("0.0887142") == typed("0.08871419999999999"));
   CHECK(typed("true") == "true");
   CHECK(typed(" [1, 2] ") == "[1,2]");
   for (auto* text : {"12e4", "1e0", "007", "-007", "00", "1.", ".5", "-", "+1", "0x10", "1 2",
                      "nul", "1_000", "--7", "NaN"})
     CHECK(typed(text) == nlohmann::json(text).dump());
+}
+
+TEST_CASE("a word that would lose characters is refused, with both spellings") {
+  CHECK(typed("1.10")
+        == R"(the word "1.10" is ambiguous: write '"1.10"' for the text, )"
+           "or 1.1 for the JSON value");
+  for (auto* text : {"1.0", "-0", "-0.0", "0.000010", " 42", "42\r", "true "})
+    CHECK_MESSAGE(refused(typed(text), "ambiguous"), text);
+  CHECK(typed(R"("1.10")") == R"("1.10")");
+  CHECK(typed("[1.10]") == "[1.1]");
 }
 
 TEST_CASE("an object that names a member twice is refused, however deep") {

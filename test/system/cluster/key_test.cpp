@@ -27,7 +27,7 @@ TEST_CASE("key: one word is one key, whatever its characters") {
     {R"(["a",{"x":1,"y":2}])", {"a", R"({"x":1,"y":2})"}},
     {"[]", {}},
     {"[[11]]", {"[1]"}},
-    {"-7", {R"("-7")"}},
+    {"-7", {"7"}},
     {"12e4", {"120000"}},
     {"a,b", {"a", "b"}},
     {"status", {}},
@@ -81,7 +81,8 @@ TEST_CASE("key: equal numbers are one key, and nothing is rounded") {
   three_nodes nodes;
   const auto holder = nodes.start("lock", {"1", "--", "sh", "-c", "echo held; exec cat"});
   REQUIRE(holder->read_line(in_time) == "held");
-  CHECK(nodes.run("lock", {"--try", "1.0", "--", "true"}).status == 77);
+  CHECK(nodes.run("lock", {"--try", "1.0", "--", "true"}).status == 64);
+  CHECK(nodes.run("lock", {"--try", R"("1.0")", "--", "true"}).status == 0);
   CHECK(nodes.run("lock", {"--try", "1e0", "--", "true"}).status == 0);
   holder->close_stdin();
   CHECK(holder->wait(in_time) == 0);
@@ -91,8 +92,9 @@ TEST_CASE("key: equal numbers are one key, and nothing is rounded") {
     CHECK(contains(refused.err, "quote it"));
     CHECK(nodes.run("put", {"bucket", "large", large}).status == 64);
   }
-  CHECK(nodes.run("put", {"bucket", "1.0", R"({"a":1,"a":2})"}).status == 64);
-  CHECK(nodes.run("put", {"bucket", "1.0", "0.1"}).out == "0.1\n");
+  CHECK(nodes.run("put", {"bucket", "1", R"({"a":1,"a":2})"}).status == 64);
+  CHECK(nodes.run("put", {"bucket", "1", "0.10"}).status == 64);
+  CHECK(nodes.run("put", {"bucket", "1", "0.1"}).out == "0.1\n");
   CHECK(nodes.run("get", {"bucket", "1"}).out == "0.1\n");
   CHECK(nodes.run("put", {"bucket", "hash", "12e4"}).out == "\"12e4\"\n");
 }
@@ -100,8 +102,8 @@ TEST_CASE("key: equal numbers are one key, and nothing is rounded") {
 TEST_CASE("key: a value of a JSON document, in C++, is the word that people type") {
   const three_nodes nodes;
   const auto values = nlohmann::json::parse(
-    R"(["text", "42", "1e5", "", " a b ", "x\"y\\z", "\u00e9\n", "true", "[]", 42, -7, 1.50,
-        1.0, 1e2, 0, true, false, null, [], {}, [1, [2.0, "3"]], {"b": 1, "a": [null]}, [1e300],
+    R"(["text", "43", "1e5", "", " a b ", "x\"y\\z", "\u00e9\n", "True", "[ ]", 42, -7, 1.50,
+        [1.0], [1e2], 0, true, false, null, [], {}, [1, [2.0, "3"]], {"b": 1, "a": [null]}, [1e300],
         {"a": {"z": 0.1, "y": -0.0}}, [18446744073709551615]])");
   const auto holder = nodes.client("holder");
   int id = 0;
@@ -117,6 +119,50 @@ TEST_CASE("key: a value of a JSON document, in C++, is the word that people type
   // A text needs no quotes if it is nothing else.
   CHECK(state(nodes, "text") == "held");
   CHECK(state(nodes, "1e5") == "held");
+}
+
+TEST_CASE("key: a number and its text are one lock, with one history and one state") {
+  const three_nodes nodes;
+  const std::string text = R"("42")";
+  const auto holder =
+    nodes.start("lock", {text, "--once", "today", "--", "sh", "-c", "echo held; exec cat"});
+  REQUIRE(holder->read_line(in_time) == "held");
+  CHECK(state(nodes, "42") == "held");
+  CHECK(nodes.run("lock", {"--try", "42", "--", "true"}).status == 77);
+  const auto observer = nodes.start("observe", {"42", "--json"});
+  CHECK(contains(observer->read_line(in_time).value_or(""), "token"));
+  holder->close_stdin();
+  CHECK(holder->wait(in_time) == 0);
+  CHECK(contains(observer->read_line(in_time).value_or(""), R"("holders":[])"));
+
+  const auto refused = nodes.run("lock", {"42", "--once", "today", "--", "echo", "ran"});
+  CHECK(refused.status == 64);
+  CHECK(refused.out.empty());
+  CHECK_MESSAGE(contains(refused.err, R"(in a shell: '"42"')"), refused.err);
+  for (const auto& word : {text, std::string{"42"}})
+    CHECK(nodes.run("history", {word, "--json"}).json()["owners"].size() == 2);
+}
+
+TEST_CASE("key: a mark counts for its keys in any order, and for no other job") {
+  const three_nodes nodes;
+  const auto runs = [&nodes](words keys, const std::string& mark) {
+    keys.insert(keys.end(), {"--once", mark, "--", "echo", "ran"});
+    const auto run = nodes.run("lock", keys);
+    CHECK_MESSAGE(run.status == 0, run.err);
+    return run.out == "ran\n";
+  };
+  CHECK(runs({"disk", "tape"}, "monday"));
+  CHECK_FALSE(runs({"tape", "disk"}, "monday"));
+  CHECK(runs({"tape", "disk"}, "tuesday"));
+  CHECK_FALSE(runs({"disk", "tape"}, "tuesday"));
+  // These jobs share the key under which the mark is saved.
+  CHECK(runs({"printer", "disk"}, "monday"));
+  CHECK(runs({"robot", "disk", "tape"}, "monday"));
+  // A mark without a digest, as each job of 0.9.0 has saved, counts under the first key.
+  CHECK(runs({"disk"}, "friday"));
+  CHECK_FALSE(runs({"disk", "tape"}, "friday"));
+  CHECK(runs({"7", "tape"}, "sunday"));
+  CHECK_FALSE(runs({"tape", R"("7")"}, "sunday"));
 }
 
 TEST_CASE("key: a time-out of zero does not wait, and takes what is free") {

@@ -1,0 +1,265 @@
+// R23: keys that spell one id.
+
+#include "libpaxtor/registry/one_id.hpp"
+
+#include <algorithm>
+#include <set>
+#include <string>
+#include <vector>
+
+#include <doctest/doctest.h>
+
+#include "libpaxtor/base/key_id.hpp"
+#include "test/unit/registry_fixture.hpp"
+
+namespace one_id_test {
+
+using namespace paxtor;
+using namespace paxtor::registry;
+using paxtor::registry::test::key;
+using paxtor::registry::test::owner_name;
+using paxtor::registry::test::world;
+
+namespace {
+
+constexpr const char* text_42 = R"("42")";
+
+term json_key(const std::string& json) {
+  const auto result = term::parse(json);
+  REQUIRE(result);
+  return *result;
+}
+
+std::set<std::string> spellings(const std::string& json) {
+  std::set<std::string> result;
+  for (const auto& other : other_spellings(json_key(json)))
+    CHECK(result.insert(other.text()).second);
+  return result;
+}
+
+struct id_world : world {
+  using world::world;
+
+  answer share(std::uint64_t actor, std::vector<std::string> keys, std::uint32_t holders) {
+    auto command = make_acquire(node, actor, std::move(keys));
+    command.co_holders = holders - 1;
+    return ask(command);
+  }
+
+  answer start(const std::string& name, const std::string& type = "order") {
+    return ask(resolve{from(node), key(name), {type, {}, {}}});
+  }
+
+  answer import_state(const std::string& name) {
+    save command{from(node), state_kind::singleton, key(name)};
+    command.by_operator = true;
+    command.type = "order";
+    command.schema = 1;
+    command.parts.emplace(value_part, blob{std::string{"1"}});
+    return ask(command);
+  }
+
+  answer save_lock_state(std::uint64_t actor, const std::string& name) {
+    save command{from(node), state_kind::lock, key(name), {}, local_actor_id{actor}};
+    command.replace = true;
+    command.parts.emplace(value_part, blob{std::string{"1"}});
+    return ask(command);
+  }
+
+  answer put_entry(const std::string& bucket, const std::string& name) {
+    return ask(put{from(node), bucket, key(name), "1", {}});
+  }
+
+  void raise_level() { apply(set_level{one_id_level, reg.epoch(), false, registry::test::ttl_ms}); }
+
+  session_id node = join("node", {"order", "payment", schema_tag("order", 1)});
+};
+
+} // namespace
+
+TEST_CASE("one id: keys have one id if and only if they spell it") {
+  const std::vector<std::vector<std::string>> ids{
+    {"42", R"("42")", R"("\"42\"")"},
+    {R"("042")"},
+    {R"(" 42")"},
+    {R"("42.0")"},
+    {"0", R"("0")"},
+    {R"("-0")"},
+    {"-7", R"("-7")"},
+    {"1.1", R"("1.1")"},
+    {R"("1.10")"},
+    {"1e-5", R"("0.00001")"},
+    {"0.0887142", R"("0.0887142")"},
+    {"1e20", R"("100000000000000000000")"},
+    {R"("100000000000000000001")"},
+    {"18446744073709551615", R"("18446744073709551615")"},
+    {"true", R"("true")"},
+    {"null", R"("null")"},
+    {R"("a")", R"("\"a\"")"},
+    {R"("")", R"("\"\"")"},
+    {R"("\"a")"},
+    {R"(["order",42])", R"(["order","42"])", R"("[\"order\",42]")"},
+    {R"("[\"order\", 42]")"},
+    {R"(["1,2"])"},
+    {"[1,2]", R"(["1",2])", R"([1,"2"])"},
+    {R"(["[1]"])"},
+    {"[[1]]"},
+    {R"(["a\\",1])", R"(["a\\","1"])"},
+    {R"(["a\",\"1"])"},
+    {R"({"1":2})", R"({"1":"2"})"},
+  };
+  std::set<std::string> seen;
+  for (const auto& same : ids) {
+    const auto id = id_of(json_key(same.front()).text());
+    CHECK_MESSAGE(seen.insert(id).second, id);
+    for (const auto& json : same) {
+      CAPTURE(json);
+      CHECK(id_of(json_key(json).text()) == id);
+      CHECK((json == same.front() || spellings(json).contains(id)));
+      for (const auto& other : spellings(json)) {
+        CHECK(json_key(other).text() == other);
+        CHECK(id_of(other) == id);
+      }
+    }
+  }
+}
+
+TEST_CASE("one id: a plain string costs no look-up, and a number one") {
+  CHECK(spellings(R"("17/42")").empty());
+  CHECK(spellings("42") == std::set<std::string>{text_42});
+  CHECK(spellings("1e-5") == std::set<std::string>{R"("0.00001")"});
+  CHECK(spellings(R"([1,"2"])")
+        == std::set<std::string>{"[1,2]", R"(["1",2])", R"(["1","2"])", R"("[1,\"2\"]")"});
+  CHECK(spellings("[1,2,3,4,5]")
+        == std::set<std::string>{R"(["1","2","3","4","5"])", R"("[1,2,3,4,5]")"});
+}
+
+TEST_CASE("one id: the word of a key names that key in a shell") {
+  CHECK(key_word("42") == "42");
+  CHECK(key_word(text_42) == R"('"42"')");
+  CHECK(key_word(R"("a b.e")") == R"('"a b.e"')");
+  CHECK(key_word("1e-05") == "0.00001");
+  CHECK(key_word("-1.25e+22") == "-12500000000000000000000");
+}
+
+TEST_CASE("one id: a lock excludes its other spellings, and keeps its own") {
+  const std::vector<std::vector<std::string>> pairs{
+    {"42", text_42},
+    {text_42, "42"},
+    {R"([1,"2"])", R"(["1",2])"},
+    {R"("[\"a\",1]")", R"(["a",1])"},
+  };
+  for (const auto& pair : pairs) {
+    CAPTURE(pair[0]);
+    id_world w;
+    REQUIRE(w.lock(w.node, 1, {pair[0]}).code == status::granted);
+    CHECK(w.lock(w.node, 1, {pair[1]}).code == status::granted);
+    CHECK(w.lock(w.node, 2, {pair[1]}, acquire_mode::try_once).code == status::busy);
+    CHECK(w.lock(w.node, 3, {"042"}).code == status::granted);
+    REQUIRE(w.reg.restore(w.reg.image()));
+    CHECK(w.lock(w.node, 2, {pair[1]}).code == status::queued);
+    const auto why = w.query(query_why{key(pair[1])});
+    CHECK(why.key == key(pair[1]).text());
+    CHECK(why.state == lock_state::held);
+    CHECK(why.waiting_count == 1);
+
+    w.reg.track_holders(true);
+    w.exit(w.node, 1);
+    CHECK(w.holder(pair[1]) == owner_name(w.node, 2));
+    CHECK(std::ranges::count(w.reg.take_changed_locks(), key_number(id_of(key(pair[1]).text())))
+          > 0);
+    w.exit(w.node, 2);
+    CHECK(w.holder(pair[0]).empty());
+    CHECK(w.lock(w.node, 4, {pair[1]}).code == status::granted);
+  }
+}
+
+TEST_CASE("one id: one request may name both spellings, and a cycle through them is found") {
+  id_world w;
+  CHECK(w.lock(w.node, 1, {text_42, "42"}).code == status::granted);
+  CHECK(w.query(query_counts{}).locks == 1);
+  CHECK(w.lock(w.node, 2, {"x"}).code == status::granted);
+  CHECK(w.lock(w.node, 2, {"a", "42"}).code == status::queued);
+  CHECK(w.lock(w.node, 1, {"x"}).code == status::deadlock);
+}
+
+TEST_CASE("one id: the spellings of a semaphore share its slots") {
+  id_world w;
+  CHECK(w.share(1, {text_42}, 2).slots == std::vector<std::uint32_t>{0});
+  CHECK(w.share(2, {"42"}, 2).slots == std::vector<std::uint32_t>{1});
+  CHECK(w.share(3, {"42", "[]"}, 2).code == status::queued);
+  w.exit(w.node, 2);
+  CHECK(w.told_of<lock_granted>(w.node).at(0).slots == std::vector<std::uint32_t>{1, 0});
+  // "42" sorts before "a", and 42 behind it, so this node would mix up the slots.
+  const auto refused = w.share(4, {"a", "42"}, 2);
+  CHECK(refused.code == status::invalid);
+  CHECK(refused.detail.find("a request of its own") != std::string::npos);
+  CHECK(w.share(4, {text_42, "a"}, 2).code == status::queued);
+}
+
+TEST_CASE("one id: two locks from below the level become one when one of them is free") {
+  id_world w{one_id_level - 1};
+  CHECK(w.lock(w.node, 1, {"42"}).code == status::granted);
+  CHECK(w.lock(w.node, 2, {text_42}).code == status::granted);
+  w.raise_level();
+  CHECK(w.holder("42") == owner_name(w.node, 1));
+  CHECK(w.holder(text_42) == owner_name(w.node, 2));
+  w.exit(w.node, 1);
+  CHECK(w.lock(w.node, 3, {"42"}).code == status::queued);
+}
+
+TEST_CASE("one id: a singleton does not start beside another spelling of its type") {
+  id_world w;
+  SUBCASE("that runs") {
+    REQUIRE(w.start(text_42).code == status::starting);
+  }
+  SUBCASE("that has only saved state") {
+    REQUIRE(w.import_state(text_42).code == status::ok);
+  }
+  const auto refused = w.start("42");
+  CHECK(refused.code == status::type_mismatch);
+  CHECK(refused.detail
+        == R"(the key 42 is another spelling of "42", which names a singleton of the type order: )"
+           R"(use that key (in a shell: '"42"'), or another id)");
+  CHECK_FALSE(w.query(query_name{key("42")}));
+  CHECK(w.start(R"("\"42\"")").code == status::type_mismatch);
+  CHECK(w.start(text_42).code == status::starting);
+  CHECK(w.start("042").code == status::starting);
+  CHECK(w.start("42", "payment").code == status::starting);
+}
+
+TEST_CASE("one id: each singleton of a pair that exists still starts") {
+  id_world w{one_id_level - 1};
+  CHECK(w.start("7").code == status::starting);
+  CHECK(w.start(R"("7")").code == status::starting);
+  w.raise_level();
+  for (const auto* name : {"42", text_42})
+    CHECK(w.import_state(name).code == status::ok);
+  for (const auto* name : {"7", R"("7")", "42", text_42})
+    CHECK(w.start(name).code == status::starting);
+}
+
+TEST_CASE("one id: a lock gets no second state, and a bucket no second entry") {
+  id_world w{one_id_level - 1};
+  REQUIRE(w.lock(w.node, 1, {R"("7")", "7"}).code == status::granted);
+  const auto write_pair = [&w] {
+    for (const auto* name : {"7", R"("7")"}) {
+      CHECK(w.save_lock_state(1, name).code == status::ok);
+      CHECK(w.put_entry("b", name).code == status::ok);
+    }
+  };
+  write_pair();
+  w.raise_level();
+  write_pair();
+
+  REQUIRE(w.lock(w.node, 2, {"42"}).code == status::granted);
+  CHECK(w.save_lock_state(2, text_42).code == status::ok);
+  CHECK(w.put_entry("b", text_42).code == status::ok);
+  for (const auto& refused : {w.save_lock_state(2, "42"), w.put_entry("b", "42")}) {
+    CHECK(refused.code == status::invalid);
+    CHECK(refused.detail.find(R"(in a shell: '"42"')") != std::string::npos);
+  }
+  CHECK(w.put_entry("other", "42").code == status::ok);
+}
+
+} // namespace one_id_test
