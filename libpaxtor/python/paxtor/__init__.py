@@ -32,7 +32,7 @@ __all__ = ["SHARED", "Busy", "Cluster", "Deadlock", "Error", "Forked", "Held", "
            "NotJoined", "Observer", "OwnershipLost", "Report", "TimedOut", "join"]
 
 Key: TypeAlias = "str | int | float | Sequence[Key] | Mapping[str, Key]"
-"""Any JSON value. The string "42" and the number 42 are different keys."""
+"""Any JSON value. The string "42" and the number 42 are one lock."""
 
 SHARED = 4096
 """For `holders`: a reader, which shares the key with all other readers."""

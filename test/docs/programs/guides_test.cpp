@@ -111,7 +111,7 @@ caf::behavior payment(paxtor::durable<int>* self) {
   self->on_answer(
     "charge", [self](int paid) { self->edit() += paid; },
     [self](const caf::error&) { self->set_tag("declined"); });
-  return {[self](int cents) { self->run_job("charge", self->key().text(), cents); }};
+  return {[self](int cents) { self->run_job("charge", self->key().as<std::string>(), cents); }};
 }
 
 /// Saves the error of its last payment. No node hosts its bank.
