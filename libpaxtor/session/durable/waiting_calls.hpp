@@ -13,7 +13,7 @@
 
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/session/durable/reply_gate.hpp"
-#include "libpaxtor/session/singleton/call_terms.hpp"
+#include "libpaxtor/session/wire/hang_up_flag.hpp"
 
 namespace paxtor::session {
 
