@@ -21,10 +21,11 @@ grant::grant(std::uint64_t token, std::vector<std::string> keys,
       slots_(std::move(slots)) {}
 
 bool grant::valid() const {
-  const auto owner = caf::actor_cast<caf::strong_actor_ptr>(owner_);
-  if (!lease_ || !owner || net::has_ended(owner.get()))
+  // The lease comes first, so that a child of `fork` touches no actor.
+  if (!lease_ || !(strict_ ? lease_->strict_valid() : lease_->valid(session_)))
     return false;
-  return strict_ ? lease_->strict_valid() : lease_->valid(session_);
+  const auto owner = caf::actor_cast<caf::strong_actor_ptr>(owner_);
+  return owner && !net::has_ended(owner.get());
 }
 
 std::chrono::nanoseconds grant::time_left() const {

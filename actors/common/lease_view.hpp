@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "actors/common/boot_clock.hpp"
+#include "actors/common/fork_depth.hpp"
 #include "actors/common/own_promise.hpp"
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/time.hpp"
@@ -54,7 +55,7 @@ public:
 
   /// A bounded owner of `session` may still work.
   [[nodiscard]] bool valid(std::uint64_t session) const noexcept {
-    if (session == 0 || session_.load() != session)
+    if (session == 0 || session_.load() != session || is_forked())
       return false;
     const auto fence = fence_ns_.load();
     // I30: read again, as the fence may be that of a newer session.
@@ -76,7 +77,7 @@ public:
   [[nodiscard]] std::int64_t left_ns() const noexcept { return left_ns(session_.load()); }
 
   /// F5: silence takes nothing from a strict owner, so the loss of its session does not either.
-  [[nodiscard]] bool strict_valid() const noexcept { return !left_.load(); }
+  [[nodiscard]] bool strict_valid() const noexcept { return !left_.load() && !is_forked(); }
 
   /// C8: the cluster's time comes with the lease.
   void publish(wall_reading cluster_time) noexcept {
@@ -88,6 +89,9 @@ public:
   }
 
 private:
+  /// A child of `fork` has a copy of this, but no agent: it would not hear that the locks are gone.
+  [[nodiscard]] bool is_forked() const noexcept { return actors::fork_depth() != fork_depth_; }
+
   [[nodiscard]] std::int64_t ns_until(std::int64_t fence) const noexcept {
     const auto now = actors::boot_ns();
     return (promise_ ? std::max(fence, promise_->fence_ns()) : fence) - now;
@@ -98,6 +102,7 @@ private:
   std::atomic<std::uint64_t> session_{0};
   std::atomic<std::int64_t> fence_ns_{0};
   std::atomic<bool> left_{false};
+  std::uint64_t fork_depth_ = actors::fork_depth();
 };
 
 } // namespace paxtor::detail

@@ -53,7 +53,7 @@ public:
 
   /// False once the owner has ended, or the node's session has been fenced: then the owner is being
   /// stopped. Reads local memory and clock: call it as often as you like, from any thread. Silence
-  /// of the cluster takes nothing from a strict owner.
+  /// of the cluster takes nothing from a strict owner. It is false in a child of `fork`.
   [[nodiscard]] bool valid() const;
 
   /// How long valid() stays true if the cluster is not heard from again: until then work may go on
