@@ -79,6 +79,8 @@ struct recovered {
   /// D7: `snapshot` cannot be used. The learner begins as a blank one does, and the acceptor keeps
   /// all that it has promised. No store sets this.
   bool snapshot_lost = false;
+  /// L5: the cluster whose data this store was forced or restored from, if it was.
+  cluster_id predecessor{};
 
   [[nodiscard]] bool blank() const {
     return !formation && !promised.valid() && accepted.empty() && !snapshot;

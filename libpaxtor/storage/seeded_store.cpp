@@ -15,9 +15,9 @@ namespace paxtor::storage {
 namespace {
 
 result write_seed(const std::string& directory, voter_id voter, const paxos::write_snapshot& seed,
-                  const byte_progress& progress) {
+                  const byte_progress& progress, cluster_id predecessor) {
   sqlite_store store{directory, voter};
-  if (auto marked = store.mark_seeded(); !marked.ok())
+  if (auto marked = store.mark_seeded(predecessor); !marked.ok())
     return marked;
   for (std::uint64_t done = 0;; done += sqlite_store::image_part_bytes) {
     if (progress)
@@ -61,7 +61,8 @@ result check_no_store(const std::string& directory) {
 }
 
 result create_seeded_store(const std::string& directory, voter_id voter,
-                           const paxos::write_snapshot& seed, const byte_progress& progress) {
+                           const paxos::write_snapshot& seed, const byte_progress& progress,
+                           cluster_id predecessor) {
   if (auto checked = check_no_store(directory); !checked.ok())
     return checked;
   const auto staging = directory + "/restore.tmp";
@@ -69,7 +70,7 @@ result create_seeded_store(const std::string& directory, voter_id voter,
   try {
     std::filesystem::remove_all(staging);
     std::filesystem::create_directory(staging);
-    outcome = write_seed(staging, voter, seed, progress);
+    outcome = write_seed(staging, voter, seed, progress, predecessor);
     if (outcome.ok())
       outcome = move_store(staging, directory);
   } catch (const std::filesystem::filesystem_error& error) {

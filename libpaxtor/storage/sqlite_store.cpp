@@ -315,6 +315,8 @@ void sqlite_store::database::fill(const paxos::recovered& what, const side_note:
   tables->put_note(placed);
   tables->put_fact(open_fact, encode(std::uint64_t{1}));
   tables->put_fact(self_fact, encode(what.self.value));
+  if (what.predecessor.valid())
+    tables->put_fact(predecessor_fact, encode(what.predecessor.value));
   carry_out(paxos::write_promise{what.promised});
   if (what.formation)
     carry_out(*what.formation);
@@ -404,6 +406,7 @@ paxos::recovered sqlite_store::database::load() {
   if (tables->read_fact(truncated_fact, truncated))
     out.truncated_upto = truncated.upto;
   (void)tables->read_fact(leases_fact, leases);
+  (void)tables->read_fact(predecessor_fact, out.predecessor.value);
   load_accepted(out);
   load_snapshot(out);
   return out;
@@ -564,8 +567,12 @@ std::string sqlite_store::warning() const {
   return db_->warning;
 }
 
-result sqlite_store::mark_seeded() {
-  return as_a_whole([&] { db_->tables->put_fact(seeded_fact, encode(true)); });
+result sqlite_store::mark_seeded(cluster_id predecessor) {
+  return as_a_whole([&] {
+    db_->tables->put_fact(seeded_fact, encode(true));
+    if (predecessor.valid())
+      db_->tables->put_fact(predecessor_fact, encode(predecessor.value));
+  });
 }
 
 void sqlite_store::condemn(const std::string& why) {

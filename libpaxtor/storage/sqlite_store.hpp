@@ -68,7 +68,8 @@ public:
   [[nodiscard]] result replace(const paxos::recovered& state);
 
   /// From now on `load` returns a snapshot without voters as the seed (paxos/seed.hpp).
-  [[nodiscard]] result mark_seeded();
+  /// `predecessor`: the cluster that the backup is of.
+  [[nodiscard]] result mark_seeded(cluster_id predecessor = {});
 
   [[nodiscard]] paxos::openings_note openings() const override;
   [[nodiscard]] result remember(const std::vector<paxos::known_opening>& known) override;

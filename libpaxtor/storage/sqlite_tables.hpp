@@ -34,6 +34,7 @@ inline constexpr std::string_view openings_fact = "openings";
 inline constexpr std::string_view known_fact = "known";
 inline constexpr std::string_view condemned_fact = "condemned";
 inline constexpr std::string_view seeded_fact = "seeded";
+inline constexpr std::string_view predecessor_fact = "predecessor";
 inline constexpr std::string_view leases_fact = "leases";
 
 /// The snapshot in force, without its image: that lies in the parts from `first` on. Parts with

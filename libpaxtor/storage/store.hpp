@@ -17,8 +17,8 @@
 
 namespace paxtor::storage {
 
-/// Begins the reason for store::condemn if the store was not restored, but has founded a cluster
-/// beside an older one. The rest of that reason says what to do.
+/// Begins the reason for store::condemn if the store was not restored, but its cluster must not run
+/// beside another one. The rest of that reason says what to do.
 inline constexpr std::string_view second_cluster_mark = "belongs to a second cluster: ";
 
 /// What a store says of a call. `why` is empty on success, else one line that says what to do.

@@ -251,6 +251,14 @@ TEST_CASE("joining: a restarted voter votes when the others remember this openin
   }
 }
 
+TEST_CASE("joining: a voter passes on which cluster its own has replaced") {
+  driven_node node{"abc", used_store()};
+  auto recovered = remembering('b', {1, 11});
+  recovered.predecessor = cluster_id{6};
+  (void)node.greeted_by(recovered);
+  CHECK(node.hello().predecessor == cluster_id{6});
+}
+
 TEST_CASE("V3: a peer older than 0.9.0 is refused, and both sides hear what to do") {
   driven_node node{"abc", used_store()};
   auto hello = hello_from(older, 'b', "abc");

@@ -64,6 +64,32 @@ TEST_CASE("rival watch: a cluster that may be the wanted one only warns") {
   CHECK(ruling.warnings.size() == 1);
 }
 
+TEST_CASE("L5: a voter stops when the successor of its cluster answers for one of its voters") {
+  auto self = hello_from(older, 'b', "abc");
+  auto successor = hello_from(younger, 'a', "ab");
+  successor.predecessor = older;
+  auto how = contact::answered;
+  bool stops = false;
+  SUBCASE("it was forced or restored from this cluster") {
+    stops = true;
+  }
+  SUBCASE("but not from another cluster") {
+    successor.predecessor = cluster_id{6};
+  }
+  SUBCASE("nor if a restored copy only calls") {
+    how = contact::called;
+  }
+  SUBCASE("nor if the copy is of a voter that was removed") {
+    self = hello_from(older, 'b', "bcd");
+  }
+  SUBCASE("nor on a client node") {
+    self.voter = {};
+  }
+  rival_watch watch;
+  watch.heard(now, self, successor, how);
+  CHECK(mentions(watch.decide(now, self, false).superseded, "--standby") == stops);
+}
+
 TEST_CASE("rival watch: calls that were meant for another node say nothing") {
   const auto self = hello_from(younger, 'x', "x");
   CHECK(called_by("bc", self, true).warnings.empty());

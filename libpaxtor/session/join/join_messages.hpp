@@ -89,7 +89,7 @@ struct retire_roles {
 /// Mark the store so that it never opens again, stop the roles, and end the node.
 struct reject_store {
   std::string why;
-  /// True: it has founded a second cluster. False: it was restored or rolled back.
+  /// True: its cluster must not run beside another. False: it was restored or rolled back.
   bool second_cluster = false;
 };
 

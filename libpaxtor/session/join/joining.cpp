@@ -27,6 +27,7 @@ joining::joining(join_setup setup, time_point now)
     return;
   const auto& state = *setup.voter->state;
   self_.voter = state.self;
+  self_.predecessor = state.predecessor;
   self_.openings = setup.voter->openings;
   self_.stored = stored_voters(state);
   leases_ = setup.voter->leases;
@@ -147,8 +148,14 @@ void joining::linked(time_point now, const hello_frame& hello) {
   lists_.check(hello, self_.voters.voters);
   if (admission_)
     admission_->linked(hello);
-  if (hello.cluster.valid() && hello.cluster == home())
-    take_voters(now, hello.voters);
+  if (!hello.cluster.valid() || hello.cluster != home())
+    return;
+  take_voters(now, hello.voters);
+  // A voter that was added after the recovery may be the only one that the old voters reach.
+  if (self_.voter.valid() && hello.predecessor.valid() && !self_.predecessor.valid()) {
+    self_.predecessor = hello.predecessor;
+    out_.emplace_back(hello_changed{});
+  }
 }
 
 void joining::unlinked(node_id node) {

@@ -78,6 +78,17 @@ std::string superseded_text(const hello_frame& self, cluster_id rival, const riv
            "force-new-cluster DIR` here";
 }
 
+std::string recovered_text(const hello_frame& self, const hello_frame& successor) {
+  return "cluster " + to_string(self.cluster)
+         + " was replaced by force-new-cluster or a restore: " + "its voter '" + successor.node_name
+         + "' now runs cluster " + to_string(successor.cluster)
+         + ". Both could grant the same lock, so this voter has stopped. To join the new cluster, "
+           "move the data directory away and restart with --standby and --voters "
+         + as_voter_list(successor.latest_voters().voters)
+         + ". If the new cluster is a mistake, stop its voters and run `paxtor store "
+           "force-new-cluster DIR` on the old voter that has the most data";
+}
+
 } // namespace
 
 void rival_watch::heard(time_point now, const hello_frame& self, const hello_frame& peer,
@@ -102,6 +113,7 @@ rival_watch::ruling rival_watch::decide(time_point now, const hello_frame& self,
   const auto& ours = self.latest_voters().voters;
   std::map<cluster_id, rival_view> rivals;
   std::vector<std::string> gone;
+  ruling result;
   for (const auto& [key, seen] : sightings_) {
     const auto& [how, name] = key;
     if (how == contact::called) {
@@ -111,9 +123,12 @@ rival_watch::ruling rival_watch::decide(time_point now, const hello_frame& self,
     } else if (ours.contains(name)) {
       rivals[seen.hello.cluster].answered.push_back(name);
       gone.push_back(name);
+      // A copy that was restored for a drill may call, but it answers at no voter's address.
+      if (self.voter.valid() && seen.hello.predecessor == self.cluster
+          && !canary("REPLACED_VOTERS_GO_ON"))
+        result.superseded = recovered_text(self, seen.hello);
     }
   }
-  ruling result;
   if (!gone.empty() && ours.members.size() - gone.size() < ours.majority())
     result.replaced = replaced_text(self, gone);
   for (const auto& [rival, view] : rivals) {

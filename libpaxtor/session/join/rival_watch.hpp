@@ -34,8 +34,8 @@ public:
     std::vector<std::string> warnings;
     /// Not empty: so many of this node's voters belong to a rival that the rest are no majority.
     std::string replaced;
-    /// Not empty: this node founded its cluster although an older one counted on it, and that one
-    /// has a quorum. The node must stop voting for good.
+    /// Not empty: the node must stop voting for good. It founded its cluster although an older one
+    /// counted on it, and that one has a quorum; or an operator has replaced its cluster.
     std::string superseded;
   };
 

@@ -157,6 +157,7 @@ new_cluster force_new_cluster(const paxos::recovered& old, voter_id fresh, std::
   const paxos::configuration alone{{{fresh, std::move(name)}}};
   auto& made = result.state;
   made.self = fresh;
+  made.predecessor = result.old_cluster;
   made.formation = paxos::write_formation{paxos::cluster_of(alone), alone, true};
   made.promised = old.promised;
   for (const auto& [where, value] : old.accepted)

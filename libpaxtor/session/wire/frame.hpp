@@ -73,6 +73,8 @@ struct hello_frame {
   std::vector<address_hint> hints{};
   /// L9: the sender follows a hint, and wants a link only with this voter.
   voter_id meant_for{};
+  /// L5: the cluster that an operator has replaced with the sender's, by force or from a backup.
+  cluster_id predecessor{};
   [[nodiscard]] const voters_now& latest_voters() const {
     return stored.newer_than(voters) ? stored : voters;
   }
@@ -82,7 +84,8 @@ struct hello_frame {
     archive(cluster_name, cluster, node, node_name, voter, endpoint, ttl_us, initial_voters,
             versions, voters, openings, caf_version, stored, listed, outdated, warnings,
             revoked_count, revoked_digest, newest_level, level, member_secret,
-            unless_default{opens_passages}, unless_default{hints}, unless_default{meant_for});
+            unless_default{opens_passages}, unless_default{hints}, unless_default{meant_for},
+            unless_default{predecessor});
   }
 };
 

@@ -196,6 +196,38 @@ TEST_CASE("second cluster: a founder that meets the older cluster later stops fo
   CHECK(contains(all.run({"get", "cfg", "k"}, {"a"}).out, kept));
 }
 
+TEST_CASE("second cluster: old voters that meet the recovered cluster stop for good") {
+  machines all;
+  const words abc{"a", "b", "c"};
+  all.start_cluster(abc);
+  REQUIRE(all.run({"put", "cfg", "k", "first"}, abc).status == 0);
+  const auto backup = all.dir("backup");
+  REQUIRE(all.run({"snapshot", "save", backup}, abc).status == 0);
+  all.kill(abc);
+  SUBCASE("after force-new-cluster") {
+    all.force_new_cluster("a");
+  }
+  SUBCASE("after a restore") {
+    all.wipe("a");
+    REQUIRE(all.mark.run({"snapshot", "restore", backup, "--data-dir", all.dir("a")}).status == 0);
+  }
+  all.start_cluster({"a"});
+  all.start("b", abc);
+  all.start("c", abc);
+  for (const std::string id : {"b", "c"}) {
+    all.expect_log(id, "was replaced by force-new-cluster or a restore");
+    CHECK(all.node(id).wait(in_time) > 0);
+  }
+  all.kill({"a"});
+  all.start("b", abc);
+  all.expect_log("b", "voter.db: belongs to a second cluster");
+  CHECK(all.node("b").wait(in_time) == 69);
+  // If the recovery was a mistake, the old data is still there.
+  all.force_new_cluster("b");
+  all.start_cluster({"b"});
+  CHECK(contains(all.run({"get", "cfg", "k"}, {"b"}).out, "first"));
+}
+
 TEST_CASE("second cluster: after two lost disks every message leads to the recovery") {
   machines all;
   const words abc{"a", "b", "c"};
