@@ -390,6 +390,15 @@ void agent_actor::take(const registry::hand_over& what) {
 }
 
 void agent_actor::take(const session::fence& what) {
+  if (what.is_for_entry) {
+    const auto id = what.owners.front().value;
+    if (const auto known = owners_.find(id); known != owners_.end())
+      if (const auto owner = caf::actor_cast<caf::strong_actor_ptr>(known->second.who))
+        kill_with_children(owner);
+    log_.warn("killing an actor whose owned entry cannot be put again after a lost session",
+              {{"actor", id}, {"why", what.reason}});
+    return;
+  }
   fenced_ = !agent().valid(now_);
   const auto leaving = node_->is_leaving();
   // Else its node leaves, and wants that.

@@ -116,7 +116,9 @@ verdict registry_checker::carried_out(index at, const registry::command& what,
   const auto from = *registry::origin_of(what);
   const auto owner = [&](local_actor_id actor) { return owner_id{from.session, actor}; };
   const auto has_ended = [&](local_actor_id actor) {
-    return sessions_.find(from.session)->ended_owners.contains(actor);
+    const auto& ended = sessions_.find(from.session)->ended_owners;
+    const auto exit = ended.find(actor);
+    return exit != ended.end() && from.number < exit->second;
   };
   const auto ok = reply.code == status::ok;
   if (const auto* x = std::get_if<registry::acquire>(&what)) {
@@ -124,7 +126,8 @@ verdict registry_checker::carried_out(index at, const registry::command& what,
     if (has_ended(x->actor) && (reply.code == status::granted || reply.code == status::queued))
       return wrong("once", to_string(owner(x->actor)) + " has ended, and is given or waits for "
                              + x->keys.front().text());
-    if (reply.code == status::not_owner && !has_ended(x->actor))
+    if (reply.code == status::not_owner
+        && !sessions_.find(from.session)->ended_owners.contains(x->actor))
       return wrong("once", to_string(owner(x->actor)) + " lives, and is told that it has ended");
     return locks_.acquired(at, owner(x->actor), *x, reply);
   }
@@ -230,7 +233,8 @@ void registry_checker::end_owner(const registry::owner_exited& what) {
     locks_.delay_slots_of(ended);
   locks_.end_owner(ended);
   entries_.end_owner(ended);
-  whose->ended_owners.insert(what.actor);
+  auto& last_exit = whose->ended_owners[what.actor];
+  last_exit = std::max(last_exit, what.from.number);
 }
 
 verdict registry_checker::effects(index at, const registry::outcome& out) {

@@ -153,10 +153,12 @@ TEST_CASE("registry checker: an owner that has ended is given nothing") {
   log_of_one log;
   auto one = log.open(101);
   CHECK(!log.apply(log.wants(one, 1, "k")));
+  const auto late = log.wants(one, 1, "k");
   owner_exited gone{log.from(one), one, local_actor_id{1}, ""};
   CHECK(!log.apply(gone));
   CHECK(!log.judged.looks(log.state));
-  CHECK(rule(log.apply(log.wants(one, 1, "k"))) == "once");
+  CHECK(rule(log.apply(late, [](outcome& out) { out.answers.at(0).what.code = status::granted; }))
+        == "once");
 }
 
 TEST_CASE("registry checker: a request without its answer is found") {

@@ -28,7 +28,8 @@ public:
     bool drained = false;
     std::set<seq> applied;
     seq done_below;
-    std::set<local_actor_id> ended_owners;
+    /// With the number of the last `owner_exited`. An actor that has given back its grants lives on.
+    std::map<local_actor_id, seq> ended_owners;
     index last_effect;
   };
 

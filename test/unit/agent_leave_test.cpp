@@ -330,7 +330,7 @@ TEST_CASE("leave: ends that are untold wait for a session though the node's name
   }
 }
 
-TEST_CASE("F5: a grant that nobody heard of is strict once the key is asked for again strictly") {
+TEST_CASE("F5: a key whose grant was given back is strict once it is asked for again strictly") {
   world x{1};
   x.join_all();
   x.members[0].lose_answers = true;
@@ -340,8 +340,8 @@ TEST_CASE("F5: a grant that nobody heard of is strict once the key is asked for 
   const auto first = x.lock(0, 1, "k", in_time);
   x.run(3s);
   REQUIRE(x.ended<failed>(0, first));
-  CHECK(x.ended<failed>(0, first)->code == errc::outcome_unknown);
-  REQUIRE(x.holder("k"));
+  CHECK(x.ended<failed>(0, first)->code == errc::timed_out);
+  CHECK_FALSE(x.holder("k"));
   x.members[0].lose_answers = false;
   const auto second = x.lock(0, 1, "k", strictly());
   REQUIRE(x.until([&] { return x.ended<granted>(0, second).has_value(); }));

@@ -292,7 +292,10 @@ TEST_CASE("a deadline while nobody answers ends after the patience, and holds no
   CHECK_FALSE(x.ended<failed>(0, id));
   x.run(2s);
   REQUIRE(x.ended<failed>(0, id));
-  CHECK(x.ended<failed>(0, id)->code == errc::outcome_unknown);
+  CHECK(x.ended<failed>(0, id)->code == errc::timed_out);
+  x.members[0].cut = false;
+  x.run(3s);
+  CHECK_FALSE(x.holder("k"));
 }
 
 TEST_CASE("cancel ends what waits, whatever it is") {

@@ -164,8 +164,8 @@ struct voter_wish {
 };
 
 struct put_options {
-  /// Erase the entry when the actor that puts it ends, or when its node loses its session. Then the
-  /// actor lives on, and is not told: this is no lock.
+  /// Erase the entry when the actor that puts it ends. A lost session erases it too, and the node
+  /// puts it again in the next one. If the key is taken by then, the actor is killed.
   bool owned = false;
   std::optional<std::chrono::milliseconds> deadline{};
 };

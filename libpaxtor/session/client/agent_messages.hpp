@@ -40,8 +40,6 @@ struct node_info {
 /// The request was refused, or its outcome is not known.
 /// - `deadlock`: `cycle` is set, unless the voter's `detail` cannot be read.
 /// - `ownership_lost`: the node lost its session, or the actor that asked has ended.
-/// - `outcome_unknown` of an acquire: nobody said in time whether the grant or the withdrawal came
-///   first. If it was the grant, the keys stay with the actor until it ends.
 struct failed {
   request_id id;
   errc code = errc::invalid;
@@ -101,6 +99,8 @@ struct fence {
   std::vector<local_actor_id> owners; ///< bounded owners
   std::vector<local_actor_id> singletons;
   std::string reason;
+  /// The session is open, but this owner has not got an entry of an earlier one back.
+  bool is_for_entry = false;
 };
 
 struct session_up {

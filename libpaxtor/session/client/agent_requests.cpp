@@ -1,5 +1,6 @@
 #include "libpaxtor/session/client/agent_requests.hpp"
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <set>
@@ -155,6 +156,8 @@ void agent_requests::queue(request_id id, const request& what) {
   if (level_needed(what) > session_.level && !canary("SENT_ABOVE_LEVEL")) {
     // V1. The level may have been raised a moment ago, so only a later renewal can refuse it.
     table_.hold_for_level(id, session_.lease.last_renewal());
+  } else if (waits_for_agent(what)) {
+    behind_agent_[*actor_of(what)].push_back(id);
   } else if (const auto* name = std::get_if<resolve_request>(&what)) {
     table_.await_name(id, name->name);
     names_.resolve(*name);
@@ -165,6 +168,23 @@ void agent_requests::queue(request_id id, const request& what) {
   } else {
     to_ask_.insert(id);
   }
+}
+
+bool agent_requests::waits_for_agent(const request& asked) const {
+  const auto actor = actor_of(asked);
+  if (!actor)
+    return false;
+  const auto* other = std::get_if<command_request>(&asked);
+  const bool is_put = other != nullptr && std::holds_alternative<registry::put>(*other->command);
+  return (giving_back_.contains(*actor) && !canary("LOCK_OVERTAKES_GIVE_BACK"))
+         || (is_put && entries_.is_restoring(*actor));
+}
+
+void agent_requests::release_behind_agent(local_actor_id actor) {
+  if (const auto waiting = behind_agent_.extract(actor))
+    for (const auto id : waiting.mapped())
+      if (const auto* asked = table_.find(id))
+        queue(id, *asked);
 }
 
 void agent_requests::heard_level(std::uint64_t renewal) {
@@ -190,6 +210,8 @@ void agent_requests::owner_ended(local_actor_id actor) {
   // R1: never sent (again); a copy on its way finds its owner ended.
   for (const auto id : table_.of_actor(actor))
     abandon(id, errc::ownership_lost, "the actor has ended");
+  entries_.on_owner_ended(actor);
+  behind_agent_.erase(actor);
 }
 
 bool agent_requests::perhaps_done(request_id id) const {
@@ -243,6 +265,10 @@ void agent_requests::session_lost() {
   }
   table_.unqueue_all();
   behind_starts_.clear();
+  giving_back_.clear();
+  behind_agent_.clear();
+  if (!session_.leave_by)
+    entries_.restore_all();
   for (const auto id : table_.ids()) {
     if (table_.is_held(id))
       continue;
@@ -320,10 +346,7 @@ void agent_requests::give_up(request_id id, std::string why) {
   if (lock->withdrawing) {
     // A second cancel comes to nothing; the clock ends the patience.
     if (io_.now >= lock->give_up)
-      table_.fail(id, errc::outcome_unknown,
-                  why
-                    + ", and the cluster has not confirmed whether the lock was granted first: "
-                      "stop the actor to be sure that it holds nothing");
+      give_back(lock->command.actor);
     return;
   }
   if (!sent && !lock->queued_as.valid()) {
@@ -343,24 +366,41 @@ void agent_requests::withdraw_if_queued(request_id id, acquire_request& what) {
   io_.commands.push(registry::withdraw{{}, what.command.actor, what.queued_as}, id);
 }
 
+void agent_requests::give_back(local_actor_id actor) {
+  const auto open = table_.of_actor(actor);
+  const auto is_withdrawn = [this](request_id id) {
+    const auto* lock = std::get_if<acquire_request>(table_.find(id));
+    return lock != nullptr && lock->withdrawing;
+  };
+  if (owners_.may_own(actor) || !std::ranges::all_of(open, is_withdrawn))
+    return;
+  for (const auto id : open)
+    abandon(id, errc::timed_out,
+            std::get<acquire_request>(*table_.find(id)).why + ", and the cluster has not answered");
+  if (canary("FAILED_LOCK_IS_KEPT"))
+    return;
+  owners_.disown(actor);
+  giving_back_.insert(actor);
+}
+
 // -- answers --------------------------------------------------------------------------------------
 
-void agent_requests::answered(request_id id, const registry::acquire& was,
+void agent_requests::answered(request_id id, const registry::acquire&,
                               const registry::answer& what) {
   auto* asked = table_.find(id);
-  if (asked == nullptr) {
-    // Given up after `withdraw_patience`, and now it waits: it must not be granted to nobody.
-    if (what.code == registry::status::queued && owners_.is_known(was.actor))
-      io_.commands.push(registry::withdraw{{}, was.actor, what.number});
-    return;
-  }
+  if (asked == nullptr)
+    return; // The grant has overtaken this answer.
   auto& lock = std::get<acquire_request>(*asked);
   if (what.code == registry::status::granted) {
     grant(id, what.grant, what.slots);
   } else if (what.code == registry::status::queued) {
     table_.queued(id, what.number);
     withdraw_if_queued(id, lock);
-  } else if (what.code == registry::status::withdrawn) {
+  } else if (what.code == registry::status::not_owner && !lock.withdrawing) {
+    // R1: the registry still remembers a `give_back` as the actor's end. The actor lives, or
+    // owner_ended had failed the request.
+    queue(id, *asked);
+  } else if (what.code == registry::status::withdrawn || what.code == registry::status::not_owner) {
     table_.fail(id, errc::timed_out, lock.withdrawing ? lock.why : "the wait was withdrawn");
   } else if (what.code == registry::status::deadlock) {
     table_.complete(id,
@@ -385,6 +425,19 @@ void agent_requests::answered(request_id id, const registry::command& was,
                               const registry::answer& what) {
   if (unsettled_.erase(id) != 0)
     ask_unsent();
+  if (const auto* exit = std::get_if<registry::owner_exited>(&was)) {
+    if (exit->owner_session == session_.id && giving_back_.erase(exit->actor) != 0)
+      release_behind_agent(exit->actor);
+  } else if (const auto* put = std::get_if<registry::put>(&was)) {
+    // A put that has timed out is still answered, perhaps after its owner's end.
+    if (const auto owner = put->owning_actor(); owners_.is_known(owner)) {
+      entries_.on_put(id, *put, what);
+      if (!entries_.is_restoring(owner))
+        release_behind_agent(owner);
+    }
+  } else if (const auto* erase = std::get_if<registry::erase_entry>(&was)) {
+    entries_.on_erase(*erase, what);
+  }
   const auto* asked = table_.find(id);
   if (asked == nullptr)
     return; // It has its outcome, or it was a report that nobody waits for.

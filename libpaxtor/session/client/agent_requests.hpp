@@ -11,6 +11,7 @@
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/session/client/agent_io.hpp"
+#include "libpaxtor/session/client/owned_entries.hpp"
 #include "libpaxtor/session/client/request_table.hpp"
 #include "libpaxtor/session/client/resend_rule.hpp"
 #include "libpaxtor/session/client/session_owners.hpp"
@@ -25,7 +26,8 @@ namespace paxtor::session {
 /// (L6). Owned by the agent.
 class agent_requests {
 public:
-  /// After its deadline an acquire waits at most this long to hear whether it was withdrawn.
+  /// After its deadline an acquire waits this long to hear whether it was withdrawn. Then see
+  /// `give_back`.
   static constexpr duration withdraw_patience = std::chrono::seconds{2};
   /// Bytes of one submit message.
   static constexpr std::size_t max_submit_bytes = std::size_t{1} << 20;
@@ -92,6 +94,14 @@ private:
   void ask_unsent();
   void grant(request_id id, token with, std::vector<std::uint32_t> slots);
   void withdraw_if_queued(request_id id, acquire_request& what);
+  /// R11: fails the actor's withdrawn acquires, and frees what the log may grant them. The log frees
+  /// only whole owners. So this does nothing if the actor has or wants anything else, and the
+  /// acquires then wait for their answers or for the end of the session.
+  void give_back(local_actor_id actor);
+  /// True if the request must not overtake what the agent has sent in its owner's name: that could
+  /// free its grant, or take its entry for another owner's.
+  [[nodiscard]] bool waits_for_agent(const request& asked) const;
+  void release_behind_agent(local_actor_id actor);
   /// Notes whose command is sent, and returns whether the leader may let it rest for a tick
   /// (submit::patient).
   bool first_sent(const command_queue::item& one);
@@ -111,6 +121,11 @@ private:
   std::set<request_id> unsettled_;
   /// R18: the requests that wait for a start, and when each was made.
   std::map<request_id, time_point> behind_starts_;
+  owned_entries entries_{io_, table_};
+  /// The actors whose `give_back` has no answer yet.
+  std::set<local_actor_id> giving_back_;
+  /// By owner, the requests for which `waits_for_agent` was true.
+  std::map<local_actor_id, std::vector<request_id>> behind_agent_;
   resend_rule rule_;
   time_point look_again_at_{};
 };

@@ -9,16 +9,6 @@ namespace paxtor::session {
 
 namespace {
 
-/// Whose request it is, if it is an actor's.
-std::optional<local_actor_id> actor_of(const request& what) {
-  if (const auto* lock = std::get_if<acquire_request>(&what))
-    return lock->command.actor;
-  if (const auto* other = std::get_if<command_request>(&what))
-    if (const auto actor = registry::owning_actor(*other->command); actor.valid())
-      return actor;
-  return std::nullopt;
-}
-
 /// The owner and the key, if it is a command that overwrites one.
 std::optional<std::pair<local_actor_id, term>> writer_of(const request& asked) {
   const auto* other = std::get_if<command_request>(&asked);
@@ -39,6 +29,15 @@ std::set<request_id> all_with(const std::set<std::pair<T, request_id>>& pairs, c
 }
 
 } // namespace
+
+std::optional<local_actor_id> actor_of(const request& what) {
+  if (const auto* lock = std::get_if<acquire_request>(&what))
+    return lock->command.actor;
+  if (const auto* other = std::get_if<command_request>(&what))
+    if (const auto actor = registry::owning_actor(*other->command); actor.valid())
+      return actor;
+  return std::nullopt;
+}
 
 std::optional<time_point> deadline_of(const request& what) {
   return std::visit(paxos::overloaded{

@@ -57,6 +57,9 @@ struct ask_request {
 
 using request = std::variant<acquire_request, resolve_request, command_request, ask_request>;
 
+/// Whose request it is, if it is an actor's.
+[[nodiscard]] std::optional<local_actor_id> actor_of(const request& what);
+
 /// Until when it may take; nullopt: for ever.
 [[nodiscard]] std::optional<time_point> deadline_of(const request& what);
 

@@ -30,7 +30,19 @@ bool session_owners::sent(local_actor_id actor, std::optional<registry::ownershi
   const auto [i, first] = owners_.try_emplace(actor);
   if (kind == registry::ownership::strict)
     i->second.asked_strict = true;
+  if (!kind)
+    i->second.has_written = true;
   return first;
+}
+
+bool session_owners::may_own(local_actor_id actor) const {
+  const auto known = owners_.find(actor);
+  return known != owners_.end() && (!known->second.held.empty() || known->second.has_written);
+}
+
+void session_owners::disown(local_actor_id actor) {
+  owners_.erase(actor);
+  io_.commands.push(registry::owner_exited{{}, session_.id, actor, "it was never told of a grant"});
 }
 
 void session_owners::granted(local_actor_id actor, token grant, registry::ownership kind) {

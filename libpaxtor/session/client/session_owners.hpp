@@ -19,7 +19,7 @@ namespace paxtor::session {
 /// The actors of a node that hold locks or entries, or may: in its session, and strictly in those
 /// that were lost. Owned by the agent.
 ///
-/// The end of an owner is told to the cluster once, and only if the cluster may know of the owner.
+/// The end of an owner is told to the cluster only if the cluster may know of the owner.
 class session_owners {
 public:
   /// REQUIRES: both outlive this.
@@ -35,6 +35,11 @@ public:
   bool ended(local_actor_id actor, const std::string& reason);
   /// The cluster may know of it in this session.
   [[nodiscard]] bool is_known(local_actor_id actor) const { return owners_.count(actor) != 0; }
+  /// True if the actor was told of a grant in this session, or has sent more than acquires.
+  [[nodiscard]] bool may_own(local_actor_id actor) const;
+  /// Frees all that the cluster has for the actor in this session, as if it had ended.
+  /// REQUIRES: not `may_own`.
+  void disown(local_actor_id actor);
 
   /// R14: an owner asks for a lock delay. From then on, closing a session does not stand for the
   /// report of an owner's end, because it would start that delay.
@@ -57,6 +62,8 @@ private:
   struct owner {
     /// It asked for a strict lock in this session.
     bool asked_strict = false;
+    /// It sent a command other than an acquire.
+    bool has_written = false;
     std::map<token, registry::ownership> held{};
   };
 
