@@ -1,5 +1,7 @@
 #include "net/caf/runtime/options.hpp"
 
+#include <fstream>
+
 #include <caf/actor_system_config.hpp>
 #include <caf/config_option.hpp>
 #include <caf/config_option_set.hpp>
@@ -35,10 +37,23 @@ const caf::config_option::meta_state* as_written() {
   return &result;
 }
 
+/// Whether this process's command line has `flag=...`, or `flag` before a word that means off.
+bool is_given_a_value(const std::string& flag) {
+  std::ifstream words{"/proc/self/cmdline"};
+  std::string before;
+  for (std::string word; std::getline(words, word, '\0') && word != "--"; before = word)
+    if (word.starts_with(flag + "=") || (before == flag && (word == "off" || word == "false")))
+      return true;
+  return false;
+}
+
 } // namespace
 
 void add_option(caf::actor_system_config& cfg, const std::string& category, const std::string& name,
                 const std::string& help, bool is_flag) {
+  // CAF 0.17 refuses a flag's value, and takes `--flag=` for `--flag`. All versions take
+  // `--flag off` for `--flag`. So there it is no flag, and CAF reads its value or misses it.
+  is_flag = is_flag && !is_given_a_value("--" + category + "." + name);
 #if CAF_VERSION_MAJOR < 1
   const auto& names = name;
 #else

@@ -9,9 +9,8 @@
 
 namespace paxtor::net {
 
-/// Adds the option `category`.`name`. A flag stands on a command line without a value. CAF drops
-/// values of the wrong type from config files without a word; so any is taken, for somebody else to
-/// judge.
+/// Adds the option `category`.`name`. A flag needs no value on a command line. CAF drops values of
+/// the wrong type from config files without a word; so any is taken, for somebody else to judge.
 void add_option(caf::actor_system_config& cfg, const std::string& category, const std::string& name,
                 const std::string& help, bool is_flag);
 
