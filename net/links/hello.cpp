@@ -63,9 +63,15 @@ std::string_view name_in_uri(std::string_view uri, std::string_view scheme,
 
 allowed allows_name(const std::vector<std::string>& names, const std::string& cluster,
                     const std::string& node) {
-  const bool hosts_count = std::ranges::none_of(names, [](const std::string& name) {
-    return name.starts_with(without_slashes(client_scheme));
-  });
+  const auto has_scheme = [&names](std::string_view scheme) {
+    return std::ranges::any_of(
+      names, [scheme](const auto& name) { return name.starts_with(without_slashes(scheme)); });
+  };
+  const bool names_cluster = std::ranges::any_of(
+    names, [&](const auto& name) { return !name_in_uri(name, node_scheme, cluster).empty(); });
+  // The DNS names of another cluster's node are for its HTTPS server.
+  const bool hosts_count =
+    !has_scheme(client_scheme) && (names_cluster || !has_scheme(node_scheme));
   auto result = allowed::no;
   for (const std::string_view one : names) {
     auto found = allowed::no;

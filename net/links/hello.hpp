@@ -55,6 +55,7 @@ inline constexpr std::string_view reader_scheme = "paxtor-reader://";
 /// a URI, "paxtor://CLUSTER/NODE" ("*" for any cluster; "*" for any node that does not vote), or a
 /// DNS name, whose first part or whole is the node's name. A DNS name makes no standby: a
 /// company's CA gives one to every host. A certificate for NODE also allows clients named ANY@NODE.
+/// DNS names do not count in a certificate whose URIs name only other clusters.
 [[nodiscard]] allowed may_speak_as(const std::vector<std::string>& names,
                                    const std::string& cluster, const std::string& node);
 

@@ -131,14 +131,17 @@ TEST_CASE("certificates: as whom one may speak") {
     CHECK_MESSAGE(may({one}) == allowed::no, one);
   CHECK(may({}) == allowed::no);
   CHECK(may({"other", "paxtor://shop/*", "db1"}) == allowed::as_listed);
+  CHECK(may({"paxtor://bank/db1", "db1"}) == allowed::no);
+  CHECK(may({"paxtor://bank/db1", "paxtor://shop/*", "db1"}) == allowed::as_listed);
 }
 
 TEST_CASE("certificates: a node's certificate allows commands, but a host's makes no voter") {
   for (const auto* name : {"paxtor://shop/db1", "paxtor://*/db1", "db1.example.org"}) {
-    CHECK(certified_name({"paxtor://bank/db2", name}, "shop", "lock-1") == "lock-1@db1");
+    CHECK(certified_name({"spiffe://bank/db2", name}, "shop", "lock-1") == "lock-1@db1");
     CHECK(may_speak_as({name}, "shop", "lock-1@db1") == allowed::as_client);
     CHECK(may_speak_as({name}, "shop", "lock-1@db2") == allowed::no);
   }
+  CHECK(certified_name({"paxtor://bank/db2", "paxtor://shop/db1"}, "shop", "x") == "x@db1");
   CHECK(certified_name({"paxtor://shop/db1", "paxtor://shop/*"}, "shop", "lock-1") == "lock-1");
   CHECK(may_speak_as({"paxtor-client://shop/web", "paxtor://shop/*", "db1"}, "shop", "db1")
         == allowed::as_client);

@@ -37,6 +37,12 @@ bool reader_may_get(std::string_view path) {
 
 std::string access_rules::check(const request& asked,
                                 const std::optional<std::vector<std::string>>& names) const {
+  // The authority may also sign for other clusters and services.
+  if (names && tls_names
+      && net::may_speak_as(*names, cluster, net::certified_name(*names, cluster, "http"))
+           == net::allowed::no)
+    return "the certificate has no name for this cluster: use one from 'paxtor certs issue', such "
+           "as a reader's for metrics, or a client's for calls";
   const bool shows_values = shows_saved_values(asked);
   if (names && net::is_reader(*names)
       && (asked.is_call || shows_values || !reader_may_get(asked.path)))
@@ -44,16 +50,8 @@ std::string access_rules::check(const request& asked,
   if (!http_values && shows_values)
     return "this node does not serve the values of saved state: start it with --http-values, or "
            "use 'paxtor state get'";
-  if (!asked.is_call)
-    return {};
-  if (!http_calls)
+  if (asked.is_call && !http_calls)
     return "calls over HTTP are off at this address: start the node with --http-calls";
-  // The authority may also sign for other clusters and services. A call needs what joining needs.
-  if (names && tls_names
-      && net::may_speak_as(*names, cluster, net::certified_name(*names, cluster, "http"))
-           == net::allowed::no)
-    return "the certificate has no name for this cluster, so it may not make calls: use one from "
-           "'paxtor certs issue client'";
   return {};
 }
 

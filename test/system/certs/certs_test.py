@@ -460,6 +460,19 @@ class Readers(Case):
         self.fails("status --config certs/watcher/paxtor.json --tls-names off --name other --join-timeout 2s", 69,
                    "does not have that name")
 
+    def test_a_certificate_without_a_name_of_this_cluster_gets_no_route(self) -> None:
+        self.start()
+        Path("stranger").mkdir()
+        write("stranger/ca.pem", read("certs/ca.pem"))
+        for names in ("URI:spiffe://company.test/printer", "URI:paxtor-reader://other-cluster/watcher",
+                      "URI:paxtor://other-cluster/a,DNS:a.example.com"):
+            write("stranger/node.pem", read(sign("other", f"subjectAltName={names}")))
+            write("stranger/node.key", read("other.key"))
+            for path in ("/", "/metrics", "/readyz", "/api/v1/cluster", "/api/v1/entries/prices", "/api/v1/events"):
+                answer = self.https("stranger", path)
+                self.assertEqual(answer.status, 403, (names, path))
+                self.assertIn(b"no name for this cluster", answer.read())
+
     def test_a_call_over_https_needs_a_certificate_that_may_join_as_a_client(self) -> None:
         self.start()
         Path("stranger").mkdir()
