@@ -1,11 +1,15 @@
 #include "net/transport/credentials.hpp"
 
 #include <algorithm>
+#include <filesystem>
+#include <system_error>
 #include <utility>
 
 #include <openssl/err.h>
 #include <openssl/x509_vfy.h>
 #include <openssl/x509v3.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
 
 namespace paxtor::net {
 
@@ -109,6 +113,31 @@ std::string check_key(const credentials& own, const key_ptr& key) {
     return "the certificate " + files.certificate
            + " is in the wrong order: put the node's own certificate first";
   return "the key " + files.key + " does not belong to the certificate " + files.certificate;
+}
+
+/// Kubernetes and Docker mount a secret read-only, and by default with a mode that lets all read
+/// it. But only the processes of one container see that mount.
+bool is_on_secret_mount(const std::filesystem::path& file) {
+  struct statvfs mount {};
+  struct stat own {};
+  struct stat root {};
+  return ::statvfs(file.c_str(), &mount) == 0 && (mount.f_flag & ST_RDONLY) != 0
+         && ::stat(file.c_str(), &own) == 0 && ::stat("/", &root) == 0 && own.st_dev != root.st_dev;
+}
+
+bool can_all_read(const std::string& path) {
+  namespace fs = std::filesystem;
+  std::error_code error;
+  const auto allows = [&error](const fs::path& place, fs::perms needed) {
+    return (fs::status(place, error).permissions() & needed) == needed && !error;
+  };
+  const auto file = fs::canonical(path, error);
+  if (error || !allows(file, fs::perms::others_read))
+    return false;
+  for (auto folder = file.parent_path(); folder.has_relative_path(); folder = folder.parent_path())
+    if (!allows(folder, fs::perms::others_exec))
+      return false;
+  return !is_on_secret_mount(file);
 }
 
 std::string use_certificate(const credentials& own, const key_ptr& key) {
@@ -275,6 +304,11 @@ std::vector<tls_fault> find_faults(const credentials& own, const tls_needs& need
                         + name_text(X509_get_issuer_name(leaf)) + "', and the CA file is "
                         + own.files.ca + ")",
                       false});
+  if (can_all_read(own.files.key))
+    faults.push_back({cause::exposed_key, "every account of this machine can read the key "
+                                            + own.files.key
+                                            + ": run 'chmod o-r' on it, and replace it if others "
+                                              "may have read it"});
   ERR_clear_error();
   return faults;
 }

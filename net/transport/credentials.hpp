@@ -67,7 +67,7 @@ struct tls_needs {
 };
 
 struct tls_fault {
-  enum class cause : std::uint8_t { name, time, revoked, usage, untrusted };
+  enum class cause : std::uint8_t { name, time, revoked, usage, untrusted, exposed_key };
 
   cause kind = cause::name;
   /// One line that says what to do.
@@ -77,7 +77,7 @@ struct tls_fault {
   bool fatal = true;
 };
 
-/// Everything for which peers would refuse these credentials now.
+/// Everything for which peers would refuse these credentials now, and a key that is no secret.
 [[nodiscard]] std::vector<tls_fault> find_faults(const credentials& own, const tls_needs& needs);
 
 struct expiry {

@@ -275,8 +275,8 @@ int run_certs_check(const certs_check_args& args) {
       end.at - std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
     if (left.count() > 0 && left < std::chrono::days{net::warn_days})
       warnings.push_back(end.subject + " expires on " + net::date_text(end.at) + ": renew it");
-    if (struct stat key{};
-        ::stat(options.tls_key.c_str(), &key) == 0 && (key.st_mode & S_IRWXO) != 0)
+    if (struct stat key{}; problems.empty() && ::stat(options.tls_key.c_str(), &key) == 0
+                           && (key.st_mode & S_IRWXO) != 0)
       warnings.push_back("the key " + options.tls_key
                          + " is open to all users: run chmod 600 on it");
   } else {
