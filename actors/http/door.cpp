@@ -106,6 +106,8 @@ caf::error door::serve_all(const actors::plan& what) {
     options.tls = net::certificates::open(what.tls, why, what.tls_needs);
     if (!options.tls)
       return make_error(errc::cannot_open, "paxtor.http: " + why);
+  } else if (!what.options.insecure) {
+    options.accounts = std::make_shared<net::account_gate>();
   }
   auto where = *what.http;
   options.listener = net::open_listener(where, where.port, why);

@@ -30,10 +30,21 @@ void warn_of_port(std::uint16_t port) {
             "range, or reserve it (sysctl net.ipv4.ip_local_reserved_ports)");
 }
 
+std::chrono::sys_seconds time_of_day() {
+  return std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+}
+
 } // namespace
 
-connector::connector(std::uint64_t self, std::unique_ptr<certificates> tls, events callbacks)
-    : self_(self), tls_(std::move(tls)), events_(std::move(callbacks)) {
+connector::connector(std::uint64_t self, std::unique_ptr<certificates> tls, events callbacks,
+                     screened peers)
+    : self_(self),
+      tls_(std::move(tls)),
+      events_(std::move(callbacks)),
+      screened_(tls_ ? screened::nobody : peers),
+      random_(self) {
+  if (screened_ == screened::callers_and_callees)
+    accounts_.emplace();
   if (tls_ && events_.certificate_is) {
     events_.certificate_is(tls_->state());
     loop_.post([this] {
@@ -49,6 +60,7 @@ void connector::stop() {
     listener_.reset();
     dialers_.clear();
     certificate_check_.reset();
+    accounts_.reset();
   });
 }
 
@@ -62,7 +74,7 @@ tls_context connector::context() {
 
 connection_ptr connector::watch(connection_ptr link) {
   if (link && certificate_check_)
-    watched_.push_back(link);
+    watched_.push_back({link, link_end_time(time_of_day(), link->expires(), random_.next())});
   return link;
 }
 
@@ -70,16 +82,20 @@ void connector::check_certificates() {
   const auto current = context();
   events_.certificate_is(tls_->state());
   const auto until = timer::clock::now() + longest_recheck;
-  std::erase_if(watched_, [&](const std::weak_ptr<connection>& watched) {
-    const auto link = watched.lock();
+  std::erase_if(watched_, [&, today = time_of_day()](const watched_link& watched) {
+    const auto link = watched.link.lock();
     if (!link || timer::clock::now() >= until)
       return !link;
     const auto why = link->recheck(current);
-    if (why.empty())
+    if (why.empty() && today < watched.ends)
       return false;
-    log(level::warn, "ending a link whose certificate is no longer trusted",
-        {{"why", why},
-         {"names", join_text(link->names().value_or(std::vector<std::string>{}), ",")}});
+    const auto names = join_text(link->names().value_or(std::vector<std::string>{}), ",");
+    if (why.empty())
+      log(level::info, "ending a link whose certificate expires", {{"names", names}});
+    else
+      log(level::warn, "ending a link whose certificate is no longer trusted",
+          {{"why", why}, {"names", names}});
+    // Without a reason, the hub spares the wire until the peer has had time to link again.
     link->cut(why);
     return true;
   });
@@ -102,13 +118,18 @@ bool connector::listen(const endpoint& where, std::atomic<std::uint16_t>& port, 
   bound_to_ = to_string(local_address(socket.fd()));
   if (where.port != 0)
     warn_of_port(where.port);
+  if (screened_ == screened::callers && !accounts_)
+    accounts_.emplace();
   // A task must be copyable.
   const auto both =
     std::make_shared<std::pair<channel, channel>>(std::move(socket), listener::open_reserve());
   loop_.post([this, both] {
+    listener::events callbacks{std::bind_front(&connector::judge, this), events_.accepted,
+                               events_.turned_away};
+    if (accounts_)
+      callbacks.screen = std::bind_front(&connector::screen, this);
     listener_.emplace(loop_, std::move(both->first), std::move(both->second), securing(),
-                      listener::events{std::bind_front(&connector::judge, this), events_.accepted,
-                                       events_.turned_away});
+                      std::move(callbacks));
   });
   return true;
 }
@@ -122,10 +143,18 @@ void connector::start_dialer(const call& wanted, const std::function<void(dial_r
   const auto place = dialers_.emplace(dialers_.end());
   const dial_options options{to_string(wanted.where), wanted.preamble, wanted.caller,
                              wanted.timeout, securing()};
-  auto& made = place->emplace(loop_, options, [this, place, done](dial_result result) {
+  const auto on_dialed = [this, place, done, where = options.where](dial_result result) {
     dialers_.erase(place);
+    if (screened_ == screened::callers_and_callees && result.socket.fd() >= 0
+        && screen(result.socket.fd(), where, result.why) != welcome) {
+      result.socket = {};
+      result.is_denied = !result.why.empty();
+      if (!result.is_denied)
+        result.why = where + " closed the connection: no hello";
+    }
     done(std::move(result));
-  });
+  };
+  auto& made = place->emplace(loop_, options, on_dialed);
   look_up_apart(wanted.where, [made = &made, tasks = loop_.tasks(), resolved = wanted.resolved,
                                first = wanted.first_address](addresses found) {
     if (auto& all = found.all; !all.empty())
@@ -157,6 +186,16 @@ char connector::judge(std::string_view what, std::uint64_t caller, std::string& 
     return ourselves;
   // It may come before its ticket: then it comes again.
   return what == users_preamble && !events_.is_expected(caller) ? unknown : welcome;
+}
+
+char connector::screen(int fd, const std::string& where, std::string& why) {
+  const auto peer = accounts_->owner_of_peer(fd);
+  if (accounts_->admits(peer))
+    return welcome;
+  // A caller that has given up is no news.
+  if (peer.found != socket_owner::status::closed)
+    why = where + " " + account_gate::describe_refusal(peer);
+  return peer.found == socket_owner::status::known ? other_account : unknown_account;
 }
 
 } // namespace paxtor::net

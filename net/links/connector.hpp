@@ -15,6 +15,8 @@
 #include <string_view>
 #include <vector>
 
+#include "libpaxtor/base/random.hpp"
+#include "net/transport/account_gate.hpp"
 #include "net/transport/connection.hpp"
 #include "net/transport/dialer.hpp"
 #include "net/transport/link.hpp"
@@ -36,8 +38,18 @@ public:
     std::function<void(certificate_state)> certificate_is;
   };
 
+  /// The peers whose account must pass the `account_gate`, if there is no TLS.
+  enum class screened : std::uint8_t {
+    nobody,
+    callers,
+    /// Another account could listen on the port of a voter that is down. Only a voter or standby
+    /// can tell: a client may belong to the voters' group, but they do not belong to its own.
+    callers_and_callees,
+  };
+
   /// `self`: this node's id. `tls` may be null: plain TCP.
-  connector(std::uint64_t self, std::unique_ptr<certificates> tls, events callbacks);
+  connector(std::uint64_t self, std::unique_ptr<certificates> tls, events callbacks,
+            screened peers = screened::callers);
   ~connector() { stop(); }
 
   /// Binds and listens, now. False with `why`. `port` is set before anybody is accepted.
@@ -62,8 +74,8 @@ public:
   /// for the look-up of the host's name.
   void dial(call wanted, std::function<void(dial_result)> done);
 
-  /// Cuts the connection as soon as the authorities or revocation lists no longer trust its peer.
-  /// Returns it. REQUIRES: it is called on the connector's thread.
+  /// Cuts the connection as soon as the authorities or revocation lists no longer trust its peer,
+  /// and at its `link_end_time`. Returns it. REQUIRES: it is called on the connector's thread.
   connection_ptr watch(connection_ptr link);
 
   /// Whether guardians are let in from now on: they are for voters. At first they are not.
@@ -80,10 +92,18 @@ private:
   [[nodiscard]] handshake::securing securing();
   /// The answer to a preamble. `why`: it is turned away.
   [[nodiscard]] char judge(std::string_view what, std::uint64_t caller, std::string& why) const;
+  /// As listener::events::screen.
+  [[nodiscard]] char screen(int fd, const std::string& where, std::string& why);
+
+  struct watched_link {
+    std::weak_ptr<connection> link;
+    std::chrono::sys_seconds ends;
+  };
 
   std::uint64_t self_;
   std::unique_ptr<certificates> tls_;
   events events_;
+  screened screened_;
   std::atomic<bool> guardians_ = false;
   std::string bound_to_;
 
@@ -91,7 +111,10 @@ private:
   std::optional<listener> listener_;
   std::list<std::optional<dialer>> dialers_;
   std::optional<timer> certificate_check_;
-  std::vector<std::weak_ptr<connection>> watched_;
+  std::vector<watched_link> watched_;
+  generator random_;
+  /// A client has one only once it listens.
+  std::optional<account_gate> accounts_;
 };
 
 } // namespace paxtor::net

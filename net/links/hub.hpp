@@ -69,6 +69,8 @@ struct hub_options {
   tls_needs needs;
   /// With TLS: a node speaks only under names that its certificate has.
   bool check_names = true;
+  /// Without TLS: every account is admitted (net/transport/account_gate.hpp).
+  bool insecure = false;
   /// Linked nodes at once, and as many guardians; voters are let in beyond.
   std::size_t max_links = 4096;
   /// L5: how long a voter with an empty store listens for an older cluster before it may found one.

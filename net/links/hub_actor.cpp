@@ -140,8 +140,11 @@ hub_actor::hub_actor(caf::actor_config& cfg, std::shared_ptr<peer_table> peers, 
   router_ = std::make_shared<frame_router>(peers_, wires_, me);
   guardians_ =
     std::make_shared<guardian_server>(peers_, join_.self().node_name, options_.max_links);
-  connector_ =
-    std::make_unique<connector>(join_.self().node.value, std::move(tls), std::move(events));
+  const auto screened = options_.insecure ? connector::screened::nobody
+                        : options_.voter  ? connector::screened::callers_and_callees
+                                          : connector::screened::callers;
+  connector_ = std::make_unique<connector>(join_.self().node.value, std::move(tls),
+                                           std::move(events), screened);
   users_ = std::make_unique<user_wires>(
     this, broker_, peers_, wires_,
     user_wires::services{std::bind_front(&hub_actor::dial_wire, this),
@@ -199,7 +202,7 @@ void hub_actor::try_target(std::uint64_t id, target& one) {
     else if (result.reached_self)
       post_to(me, reached_self_atom::value, id);
     else
-      post_to(me, dial_failed_atom::value, id, std::move(result.why));
+      post_to(me, dial_failed_atom::value, id, std::move(result.why), result.is_denied);
   });
 }
 
@@ -313,7 +316,9 @@ caf::behavior hub_actor::make_behavior() {
         return make_error(errc::not_joined, "that ticket is not known here");
       return options_.boxes.host;
     },
-    [this](dial_failed_atom, std::uint64_t id, const std::string& why) {
+    [this](dial_failed_atom, std::uint64_t id, const std::string& why, bool is_denied) {
+      if (is_denied)
+        tell(caf::make_message(refused_atom::value, why));
       if (auto i = targets_.find(id); i != targets_.end() && i->second.state == phase::dialing)
         retry(i->second, why);
     },

@@ -64,6 +64,10 @@ public:
   [[nodiscard]] std::string recheck(const tls_context& current) {
     return certificate_ ? certificate_->recheck(current) : std::string{};
   }
+  /// As peer_certificate::expires; never, if this is plain TCP.
+  [[nodiscard]] std::chrono::sys_seconds expires() const {
+    return certificate_ ? certificate_->expires() : std::chrono::sys_seconds::max();
+  }
 
   /// This side's and the other side's IP address and port. Empty: the connection is closed.
   [[nodiscard]] std::string local_end();

@@ -58,13 +58,17 @@ void dialer::on_handshake(handshake& which, bool ok) {
   }
   result_.reached_self = result_.reached_self || which.verdict() == ourselves;
   note_failure(which.not_taken(), which.why());
+  if (which.verdict() == other_account || which.verdict() == unknown_account)
+    result_.is_denied = true;
   attempts_.remove_if([&which](const auto& one) { return &one == &which; });
   try_next();
 }
 
 void dialer::note_failure(int code, std::string why) {
   result_.refused = result_.refused && code == ECONNREFUSED;
-  result_.why = std::move(why);
+  // That a node is running says more than that none is at the name's other addresses.
+  if (!result_.is_denied)
+    result_.why = std::move(why);
 }
 
 void dialer::finish() {

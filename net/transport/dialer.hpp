@@ -38,6 +38,8 @@ struct dial_result {
   bool reached_self = false;
   /// All addresses refused: the host is there, and nobody listens.
   bool refused = true;
+  /// A node runs there, but one of the two does not admit the other's account.
+  bool is_denied = false;
 };
 
 /// Lives on the loop's thread. Destroying it gives the call up.

@@ -215,6 +215,14 @@ auto handshake::hear_answer() -> outcome {
       return end(where_ + " is not a voter now");
     case unknown:
       return end(where_ + " has no link with this node");
+    case other_account:
+      return end(where_
+                 + " admits only its own account, the members of its group, and root: run this as "
+                   "one of these, join that group, or use certificates");
+    case unknown_account:
+      return end(where_
+                 + " cannot tell which account calls it: use certificates, or set the option "
+                   "insecure there to admit every account");
     default:
       return end(where_ + " does not speak Paxtor's protocol");
   }

@@ -38,6 +38,9 @@ inline constexpr char welcome = '+';
 inline constexpr char ourselves = '='; ///< the caller is this very node
 inline constexpr char no_voter = '-';  ///< guardians are for voters
 inline constexpr char unknown = '?';   ///< users' messages: with a ticket that was not announced
+/// Without certificates: see account_gate.hpp.
+inline constexpr char other_account = '!';
+inline constexpr char unknown_account = '#';
 
 /// Preamble and id, as the caller says them.
 [[nodiscard]] std::string words_of(std::string_view preamble, std::uint64_t id);

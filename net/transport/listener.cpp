@@ -98,7 +98,12 @@ void listener::admit(channel socket, const std::string& host, std::uint16_t port
     remove({from, &which});
   };
   const auto where = "the peer at " + to_string(endpoint{host, port});
-  from->second.emplace_back(loop_, std::move(socket), where, secure_, done).answer(events_.judge);
+  const auto judge = [this, where, fd = socket.fd()](std::string_view preamble, std::uint64_t id,
+                                                     std::string& why) {
+    const auto verdict = events_.judge(preamble, id, why);
+    return verdict == welcome && events_.screen ? events_.screen(fd, where, why) : verdict;
+  };
+  from->second.emplace_back(loop_, std::move(socket), where, secure_, done).answer(judge);
   ++count_;
 }
 

@@ -38,6 +38,8 @@ public:
     /// `caller`: the id that its preamble says.
     std::function<void(channel, std::string_view preamble, std::uint64_t caller)> accepted;
     std::function<void(std::string why)> turned_away;
+    /// If set, it has the last word on a caller that `judge` welcomes. `where` names that caller.
+    std::function<char(int fd, const std::string& where, std::string& why)> screen{};
   };
 
   /// `socket`: from open_listener. `reserve`: from open_reserve.

@@ -124,6 +124,13 @@ std::string peer_certificate::recheck(const tls_context& current) {
   return {};
 }
 
+std::chrono::sys_seconds link_end_time(std::chrono::sys_seconds now,
+                                       std::chrono::sys_seconds expires, std::uint64_t random) {
+  using std::chrono::seconds;
+  const auto spread = std::clamp<seconds>((expires - now) / 10, {}, std::chrono::minutes{10});
+  return expires - seconds{random % static_cast<std::uint64_t>(spread.count() + 1)};
+}
+
 tls_step tls_handshake(SSL* session, std::string& why) {
   ERR_clear_error();
   auto result = SSL_do_handshake(session);
@@ -291,7 +298,7 @@ std::string certificates::warning() {
     return {};
   warn_at_ = now + std::chrono::hours{24};
   return expiry_.subject
-         + (left < 0 ? " has expired: other nodes reject new connections from this node"
+         + (left < 0 ? " has expired: other nodes refuse this node"
                      : " expires in " + std::to_string(left) + " days")
          + ". Renew the file: it is reloaded automatically";
 }

@@ -45,14 +45,19 @@ public:
   [[nodiscard]] std::chrono::sys_seconds expires() const;
 
   /// Why the authorities or revocation lists of `current` refuse it; empty: they do not. It costs
-  /// nothing unless the context is new. Its expiry does not count: the peer has usually renewed it
-  /// long ago.
+  /// nothing unless the context is new. Its expiry does not count: see `expires`.
   [[nodiscard]] std::string recheck(const tls_context& current);
 
 private:
   std::vector<x509_ptr> chain_;
   tls_context trusted_by_;
 };
+
+/// When to end a link that is made `now`, and whose peer's certificate `expires`. The peer has
+/// usually renewed it by then, and links again. Certificates that were issued together expire
+/// together, so `random` spreads these ends over the last tenth of the time, 10 minutes at most.
+[[nodiscard]] std::chrono::sys_seconds
+link_end_time(std::chrono::sys_seconds now, std::chrono::sys_seconds expires, std::uint64_t random);
 
 enum class tls_step : std::uint8_t { done, want_read, want_write, failed };
 

@@ -3,6 +3,7 @@
 /// \file
 /// Certificates for tests, made on the spot.
 
+#include <chrono>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -40,7 +41,12 @@ public:
   }
 
   /// Writes the node's certificate anew.
-  void renew(int days) const { sign(days < 1 ? days - 1 : 0, days); }
+  void renew(int days) const {
+    sign(std::chrono::days{days < 1 ? days - 1 : 0}, std::chrono::days{days});
+  }
+
+  /// As `renew`, for a time that a test can wait for.
+  void renew_for(std::chrono::seconds lifetime) const { sign({}, lifetime); }
 
   /// Files whose certificate lacks the usage serverAuth.
   [[nodiscard]] tls_files client_files() const {
@@ -57,25 +63,25 @@ public:
   }
 
   /// As `renew`, good from tomorrow on.
-  void renew_for_tomorrow() const { sign(1, 9); }
+  void renew_for_tomorrow() const { sign(std::chrono::days{1}, std::chrono::days{9}); }
 
   [[nodiscard]] tls_files files() const {
     return {folder_ + "/node.pem", folder_ + "/node.key", folder_ + "/ca.pem"};
   }
 
 private:
-  /// The days count from now. In OpenSSL 3.5, `x509 -days` makes no expired certificate.
-  void sign(int first_day, int last_day) const {
+  /// The times count from now. In OpenSSL 3.5, `x509 -days` makes no expired certificate.
+  void sign(std::chrono::seconds begins, std::chrono::seconds ends) const {
     std::ofstream{folder_ + "/ca.cnf"} << "[ca]\ndefault_ca=it\n[it]\ndatabase=index\n"
                                           "rand_serial=yes\nnew_certs_dir=.\ncertificate=ca.pem\n"
                                           "private_key=ca.key\ndefault_md=sha256\npolicy=any\n"
                                           "[any]\ncommonName=supplied\n";
-    const auto date = [](int day) {
-      return "$(date -ud '" + std::to_string(day) + " days' +%Y%m%d%H%M%SZ)";
+    const auto date = [](std::chrono::seconds time) {
+      return "$(date -ud '" + std::to_string(time.count()) + " seconds' +%Y%m%d%H%M%SZ)";
     };
     run(": >index && openssl ca -batch -notext -config ca.cnf -extfile names -in node.csr "
         "-out new.pem -startdate "
-        + date(first_day) + " -enddate " + date(last_day) + " && mv new.pem node.pem");
+        + date(begins) + " -enddate " + date(ends) + " && mv new.pem node.pem");
   }
 
   void run(const std::string& command) const {

@@ -82,7 +82,9 @@ connection::connection(const service& shared, net::channel socket, responder rep
       replies_(std::move(replies)),
       socket_(std::move(socket)),
       watcher_(replies_.loop(), socket_.fd(), std::move(on_socket)),
-      phase_(shared.tls ? phase::handshake : phase::idle) {}
+      phase_(shared.tls ? phase::handshake : phase::idle),
+      owner_(shared.accounts ? shared.accounts->owner_of_peer(socket_.fd()) : net::socket_owner{}) {
+}
 
 connection::~connection() {
   if (on_hang_up_)
@@ -256,6 +258,8 @@ void connection::on_head() {
              + "': use localhost, its listen address, or a name in its certificate as the host, "
                "or add this name to its option http-hosts");
   checked_host_ = head.host;
+  if (shared_.accounts && !is_for_monitoring(head.parsed) && !shared_.accounts->admits(owner_))
+    return refuse(403, "this client " + net::account_gate::describe_refusal(owner_));
   if (const auto why = shared_.access.check(head.parsed, certified_names_); !why.empty())
     return refuse(403, why);
   if (head.expects_continue)

@@ -16,6 +16,7 @@
 #include "actors/http/server/capacity.hpp"
 #include "actors/http/server/request_reader.hpp"
 #include "actors/http/server/responder.hpp"
+#include "net/transport/account_gate.hpp"
 #include "net/transport/channel.hpp"
 #include "net/transport/descriptors.hpp"
 #include "net/transport/event_loop.hpp"
@@ -51,6 +52,8 @@ struct service {
   bool any_host = false;
   /// Null: plain HTTP. Else clients need a certificate of the same CA.
   std::shared_ptr<net::certificates> tls{};
+  /// If set, only the accounts that it admits get more than probes and metrics.
+  std::shared_ptr<net::account_gate> accounts{};
   access_rules access{};
   /// The default is enough for a port that serves only probes.
   capacity room{96};
@@ -163,6 +166,7 @@ private:
   phase phase_;
   clock::time_point since_ = clock::now();
 
+  net::socket_owner owner_;
   std::optional<net::peer_certificate> certificate_;
   std::optional<std::vector<std::string>> certified_names_;
   std::chrono::sys_seconds expires_ = std::chrono::sys_seconds::max();

@@ -86,8 +86,8 @@ struct node_options {
   /// URI:paxtor://CLUSTER/NODE, or CLUSTER/* for nodes that keep no log, or its DNS name. Without,
   /// everybody who has a certificate can speak as any node.
   bool tls_names = true;
-  /// Allow plain TCP on other addresses than loopback: anybody who reaches the port can crash the
-  /// node.
+  /// Without certificates, admit every account, and allow other addresses than loopback: anybody
+  /// who reaches the port can then act as any node, or crash this one.
   bool insecure = false;
   /// Start a guardian: a small process that tells the cluster when this one has died, so that what
   /// it held is free within milliseconds instead of after the ttl. Needs the program

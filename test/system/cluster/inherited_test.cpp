@@ -285,7 +285,7 @@ public:
 
 private:
   scratch dir_;
-  three_nodes nodes_;
+  three_nodes nodes_{usual_ttl, {"--insecure"}}; // The holder has another account.
   std::unique_ptr<process> holder_;
 };
 
@@ -371,7 +371,7 @@ TEST_CASE("inherited: killing a control group spares what frees a nested strict 
     MESSAGE("skipped: needs root, setpriv, and cgroup v2 with cgroup.kill");
     return;
   }
-  three_nodes nodes;
+  three_nodes nodes{usual_ttl, {"--insecure"}}; // The holder has another account.
   auto prefix = group.prefix();
   prefix.insert(prefix.end(), {"setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"});
   auto args = lock_words(nodes, {"outer", "--", PAXTOR_PROGRAM});

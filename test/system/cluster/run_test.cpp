@@ -456,7 +456,7 @@ TEST_CASE("run: the death of a node in a container is reported") {
     if (!can_run(wrapper + words{"test", "-x", PAXTOR_GUARDIAN}))
       return;
   }
-  const three_nodes nodes;
+  const three_nodes nodes{usual_ttl, {"--insecure"}}; // The node may have another account.
   const container box{nodes, words{"prlimit", "--core=0"} + wrapper};
   box.hold_lock();
   successor next{nodes};
