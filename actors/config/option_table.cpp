@@ -242,7 +242,7 @@ constexpr option table[] = {
    "for all voters: drains, backups and other operators' calls need an operator's certificate; "
    "on with TLS, unless you set it to off"},
   {"insecure", &o::insecure, stay::command, "on|off", defaults{"off"},
-   "allow plain TCP beyond loopback"},
+   "without certificates: admit every account, and allow plain TCP beyond loopback"},
   // Others wait only for the end of a process that holds something.
   {"guardian", &o::guardian, stay::owner, "on|off", defaults{.library = "on", .command = "off"},
    "tell the cluster at once when this process dies"},

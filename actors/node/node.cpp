@@ -351,6 +351,7 @@ caf::expected<std::uint16_t> node::start_hub(const session::hello_frame& hello) 
   options.tls = plan_.tls;
   options.needs = plan_.tls_needs;
   options.check_names = plan_.options.tls_names;
+  options.insecure = plan_.options.insecure;
   if (!plan_.tls.empty() && !options.check_names && plan_.listen)
     log_.warn(
       "tls-names is off: anyone with a certificate from the CA can pose as any node or voter");
