@@ -135,7 +135,7 @@ groups:
         expr: paxtor_certificate_left_seconds < 14 * 86400
         labels: {severity: warning}
         annotations:
-          summary: The certificate of node {{ $labels.instance }} expires within 14 days. After that, the node cannot open new links.
+          summary: The certificate of node {{ $labels.instance }} expires within 14 days. After that, the node loses its links.
           action: >-
             Renew the file: the node reloads it within seconds. If your certificates are short-lived on purpose, lower the
             threshold.

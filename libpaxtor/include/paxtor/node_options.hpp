@@ -45,7 +45,7 @@ struct node_options {
   std::string advertise{};
   /// host:port where people and monitoring look: dashboard, JSON, metrics and health over HTTP.
   /// Port 0 picks one, which status() names. Loopback only, unless there are certificates: then it
-  /// is HTTPS, and clients need one of the same authority. Empty: none.
+  /// is HTTPS, and clients need one of this cluster. Empty: none.
   std::string http{};
   /// The voters as NAME=HOST:PORT: the initial ones, the same on all nodes. A node whose name is
   /// among them is a voter. Once voters have been added, removed or replaced, a node finds the
