@@ -1,6 +1,5 @@
 // C21: the calls that wait in a durable_core. session::waiting_calls has the rules.
 
-#include <charconv>
 #include <memory>
 #include <utility>
 #include <variant>
@@ -9,6 +8,7 @@
 
 #include "actors/durable/durable_core.hpp"
 #include "libpaxtor/session/durable/once_caller.hpp"
+#include "net/caf/remoting/hang_ups.hpp"
 #include "net/caf/runtime/error_marks.hpp"
 #include "net/caf/runtime/version.hpp"
 
@@ -77,7 +77,7 @@ private:
 };
 
 caf::error durable_core::not_yet() {
-  if (const auto refusal = turns_.on_not_yet())
+  if (const auto refusal = turns_.on_not_yet(net::has_new_requests(*self_)))
     throw state_error{errc::invalid, refusal->text};
   // Nobody reads it, so it has no text: a thousand handlers may make one after each change.
   return caf::error{caf::sec::runtime_error};
@@ -132,18 +132,16 @@ void durable_core::add_waiter(const net::message_shape& shape, call_runner run) 
   const auto& notes = *terms_.notes;
   const session::waiting_calls::terms wait{
     notes.wait_ticket, shape.hash(), notes.waits_since,
-    session::end_of_wait(notes.waits_since, terms_.deadline.at)};
+    session::end_of_wait(notes.waits_since, terms_.deadline.at), notes.hung_up};
   auto call = std::make_unique<waiting_call>(*this, shape, std::move(run));
   with_waiters([&](session::waiting_calls& calls) { calls.add(wait, std::move(call)); });
 }
 
 void durable_core::on_hint(const std::string& hint) {
-  if (!hint.starts_with(session::end_wait_prefix))
+  const auto ticket = net::ticket_of_hint(hint);
+  if (!ticket)
     return turns_.forget(hint);
-  const auto digits = std::string_view{hint}.substr(session::end_wait_prefix.size());
-  std::uint64_t ticket = 0;
-  std::from_chars(digits.begin(), digits.end(), ticket);
-  with_waiters([ticket](session::waiting_calls& calls) { calls.end(ticket); });
+  with_waiters([&ticket](session::waiting_calls& calls) { calls.end(*ticket); });
 }
 
 void durable_core::settle_waiters() {
