@@ -123,7 +123,7 @@ endif()
 if(PAXTOR_BUILD_TOOLS AND PAXTOR_BUILD_EXAMPLES AND NOT PAXTOR_SANITIZE)
   foreach(part IN ITEMS Accounts Keys Switches)
     add_test(NAME "access: ${part}" COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/system/access/access_test.py"
-                                            $<TARGET_FILE:paxtor_program> $<TARGET_FILE:example-durable_counter> ${part})
+      $<TARGET_FILE:paxtor_program> $<TARGET_FILE:example-durable_counter> ${part})
     set_tests_properties("access: ${part}" PROPERTIES LABELS certs TIMEOUT 600)
   endforeach()
   add_test(NAME "clients: curl, Python and Node call the ticket shop"
