@@ -48,6 +48,11 @@ caf::message answer_or_error(std::optional<caf::message> reply) {
                  "a promise"));
 }
 
+/// None if the answer is a value.
+caf::error error_in_answer(const caf::message& answer) {
+  return answer.match_elements<caf::error>() ? answer.get_as<caf::error>(0) : caf::error{};
+}
+
 /// Throws if the job does not take its arguments, or what it throws.
 caf::message run_saved_job(caf::actor_system& sys, const durable_job& job,
                            const session::outbox::job_try& next) {
@@ -92,8 +97,8 @@ caf::error error_of_withdrawn(const session::outgoing_message& message, bool may
 std::string error_of_job(const result<caf::message>& outcome) {
   if (!outcome)
     return outcome.why();
-  const bool is_error = outcome->match_elements<caf::error>() && outcome->get_as<caf::error>(0);
-  return is_error ? describe(outcome->get_as<caf::error>(0)) : std::string{};
+  const auto error = error_in_answer(*outcome);
+  return error ? describe(error) : std::string{};
 }
 
 void tell_end_of_try(const caf::actor_addr& instance, auto ended) {
@@ -194,12 +199,18 @@ std::optional<problem> courier::send(const std::string& lane,
       ->begin();
     return std::nullopt;
   }
+  // No pause mends a wrong key or type, so the first try tells of it at once.
+  auto reporter = to->handle ? std::nullopt : std::optional{log_};
+  auto on_reply = [instance = self_->address(), lane,
+                   reporter = std::move(reporter)](const caf::message& values) {
+    if (reporter && code_of(error_in_answer(values)) == errc::type_mismatch)
+      reporter->warn("a durable message names its receiver wrongly: see paxtor messages",
+                     {{"to", lane}, {"why", describe(error_in_answer(values))}});
+    tell_end_of_try(instance, actors::try_ended{lane, reply_of_delivery(values),
+                                                may_have_reached_handler(values)});
+  };
   to->handle =
-    post_->to_name(to->name, to->spec, request_of_delivery(next.content),
-                   [instance = self_->address(), lane](const caf::message& values) {
-                     tell_end_of_try(instance, actors::try_ended{lane, reply_of_delivery(values),
-                                                                 may_have_reached_handler(values)});
-                   });
+    post_->to_name(to->name, to->spec, request_of_delivery(next.content), std::move(on_reply));
   if (!to->handle)
     return problem{"this node has left the cluster"};
   return std::nullopt;
@@ -369,14 +380,18 @@ auto courier::run_message(const session::delivery::message& message)
     if (!reply)
       return session::turn_failure{session::turn_failure::kind::no_handler, reply.why()};
     const auto answer = answer_or_error(reply.take());
-    if (message.answer == session::answer_use::unwanted && answer.match_elements<caf::error>()
-        && answer.get_as<caf::error>(0))
-      core_->count_failure("the durable message (" + net::names_of(self_->system(), values)
-                           + "), id " + message.id
-                           + ", was refused: " + describe(answer.get_as<caf::error>(0)));
-    const bool is_read = message.answer != session::answer_use::unwanted;
-    return session::message_answer{is_read ? pack_verified(answer) : pack(answer),
-                                   answer.match_elements<caf::error>()};
+    const auto error = error_in_answer(answer);
+    if (message.answer != session::answer_use::unwanted)
+      return session::message_answer{pack_verified(answer), static_cast<bool>(error)};
+    if (!error)
+      return session::message_answer{blob{}};
+    core_->count_failure("the durable message (" + net::names_of(self_->system(), values) + "), id "
+                         + message.id + ", was refused: " + describe(error));
+    // The sender would take a missing error for a success, and delete the message.
+    auto packed = pack(answer);
+    if (!packed)
+      packed = pack(caf::make_message(make_error(errc::invalid, registry::brief(describe(error)))));
+    return session::message_answer{std::move(packed), true};
   } catch (...) {
     return core_->caught("(" + net::names_of(self_->system(), values) + ")");
   }
@@ -387,15 +402,21 @@ auto courier::run_message(const session::delivery::message& message)
 void courier::on_one_way_answer(const session::outgoing_message& message, const blob& answer) {
   if (message.withdrawn == session::withdrawal::dropped)
     report_drop(message, "has run all the same");
-  caf::message values;
-  if (answer.empty() || net::unpack_arguments(self_->system(), answer, values)
-      || !values.match_elements<caf::error>() || !values.get_as<caf::error>(0))
+  if (answer.empty())
     return;
+  // A receiver saves no value for a one-way message, so what this host cannot read is an error too.
+  caf::message values;
+  const auto unread = net::unpack_arguments(self_->system(), answer, values);
+  if (!unread && !error_in_answer(values))
+    return;
+  const auto why = registry::brief(unread ? "its error cannot be read: " + describe(unread)
+                                          : describe(error_in_answer(values)));
   const trace_scope traced{trace_context{message.trace}};
-  auto text = describe_one_way(message)
-              + " was refused: " + registry::brief(describe(values.get_as<caf::error>(0)));
-  core_->warn(
-    "the receiver of a durable message has refused it: use request_durably to handle that", text);
+  auto text = describe_one_way(message) + " was refused: " + why;
+  if (const auto id = core_->rows().keep_refused(message, why))
+    text += "; it waits with the id " + *id;
+  core_->warn("the receiver of a durable message has refused it: run paxtor messages retry or drop",
+              text);
   report(text, true);
   core_->count_refused_message(std::move(text));
 }

@@ -26,6 +26,7 @@
 #include "actors/durable/ack_errand.hpp"
 #include "actors/durable/save_messages.hpp"
 #include "libpaxtor/session/durable/turn.hpp"
+#include "net/telemetry/log.hpp"
 
 namespace paxtor::detail {
 
@@ -44,7 +45,8 @@ public:
         post_(start.post),
         agent_(start.agent),
         reports_(start.reports),
-        meter_(start.meters->at(start.type)) {}
+        meter_(start.meters->at(start.type)),
+        log_(start.node) {}
 
   // The calls of durable_actor. They throw state_error.
   /// `message` has only its receiver.
@@ -106,6 +108,7 @@ private:
   [[nodiscard]] std::optional<problem> handle_answer(const session::outgoing_message& message,
                                                      caf::message values);
   /// The sender of a one-way message has no handler, so operators hear what has become of it.
+  /// A refused one is kept for them (C22).
   void on_one_way_answer(const session::outgoing_message& message, const blob& answer);
   /// Names a one-way message, with its sender.
   [[nodiscard]] std::string describe_one_way(const session::outgoing_message& message) const;
@@ -122,6 +125,7 @@ private:
   caf::actor_addr agent_;
   std::shared_ptr<actors::report_budget> reports_;
   std::shared_ptr<actors::type_meter> meter_;
+  net::logger log_;
   /// Shared, because a handler may replace itself.
   std::map<std::string, std::shared_ptr<answer_handlers>> answer_handlers_;
   std::string answer_id_;

@@ -1,5 +1,6 @@
 // What an instance_model does with rows: a map, named alarms, messages and jobs.
 
+#include <algorithm>
 #include <chrono>
 #include <memory>
 #include <string>
@@ -29,6 +30,11 @@ constexpr std::string_view simulated_maps = "map:m";
 
 /// The body of a poison message has this padding. Its handler always fails.
 constexpr std::size_t poison_padding = 7;
+
+/// The handler of such a message answers with an error, in each run.
+bool is_refused_deed(deed_id message) {
+  return message % 3 == 0;
+}
 
 deed_id deed_of_request(const session::outgoing_message& message) {
   return std::stoull(message.answer_id);
@@ -177,6 +183,8 @@ auto instance_model::run_message(const session::delivery::message& message)
     return session::turn_failure{.why = "it is poison"};
   if (auto failure = end_handler())
     return std::move(*failure);
+  if (is_refused_deed(about))
+    return session::message_answer{value_of_turn(done, 0), true};
   if (random_.chance(5))
     return session::message_answer{problem{"it is too large"}};
   return session::message_answer{value_of_turn(done, 0)};
@@ -345,13 +353,28 @@ session::turn_result instance_model::run_outcome(const session::outgoing_message
 
 session::turn_result instance_model::run_answer(const session::outgoing_message& message,
                                                 const blob& answer) {
+  const auto request = deed_of_request(message);
+  const row_checker::deed outcome{deed_kind::answered, request,
+                                  answer.empty() ? 0 : turn_of_value(answer.view())};
+  if (!message.answer_handler.empty())
+    return run_outcome(message, outcome);
   // A deed would need a save, which the mark of a one-way message must do without (C19).
-  if (message.answer_handler.empty()) {
-    all_.rows.hears_answer(deed_of_request(message));
+  if (answer.empty() || message.withdrawn != session::withdrawal::none) {
+    wrong_if(answer.empty() && is_refused_deed(request) && !all_.calm, "exactly once",
+             "takes the refusal of the message of deed " + message.answer_id + " for a success");
+    all_.rows.hears_answer(request);
     return std::nullopt;
   }
-  return run_outcome(message, {deed_kind::answered, deed_of_request(message),
-                               answer.empty() ? 0 : turn_of_value(answer.view())});
+  (void)record(outcome);
+  // The copy has an id of its own, so it is another request for the checker.
+  const auto id = record({deed_kind::kept});
+  auto copy = message;
+  copy.body = value_of_turn(id, 0);
+  copy.answer_id = std::to_string(id);
+  (void)turns_.rows().keep_refused(copy, "it is unwanted");
+  if (!all_.calm && random_.chance(70))
+    later(draw(random_, 0us, all_.how.hold), [](instance_model& self) { self.obey_operator(); });
+  return std::nullopt;
 }
 
 session::turn_result instance_model::run_no_answer(const session::outgoing_message& message,
@@ -391,15 +414,24 @@ void instance_model::alert_operator() {
 
 void instance_model::obey_operator() {
   using order_kind = session::message_order::kind;
-  const auto pick = random_.below(4);
-  session::message_order order{pick == 0   ? order_kind::retry
+  const auto pick = random_.below(5);
+  session::message_order order{pick >= 3   ? order_kind::retry
                                : pick == 1 ? order_kind::erase
                                            : order_kind::drop};
   // A larger order may take several saves, and the deed must be in the one that erases its row.
-  const bool erases = order.action == order_kind::erase;
-  const auto messages = draw_messages(erases ? 1 : random_.between(1, 3));
-  for (const auto& [name, message] : messages)
+  const auto erases = [&order](const std::pair<std::string, session::outgoing_message>& row) {
+    return order.action == order_kind::erase
+             ? !row.second.answered
+             : order.action == order_kind::drop && row.second.is_refused;
+  };
+  auto messages = draw_messages(order.action == order_kind::erase ? 1 : random_.between(1, 3));
+  if (const auto first = std::ranges::find_if(messages, erases); first != messages.end())
+    messages = decltype(messages){*first};
+  for (const auto& [name, message] : messages) {
     order.ids.emplace(name, message.id);
+    if (order.action == order_kind::retry && message.is_refused)
+      all_.rows.retries(deed_of_request(message));
+  }
   if (all_.calm || messages.empty()
       || !std::holds_alternative<std::size_t>(turns_.on_order(order).outcome))
     return;
@@ -407,7 +439,7 @@ void instance_model::obey_operator() {
     all_.note(pick, owner_.home_.name() + " " + name_of_cell(where_.key) + " obeys order "
                       + std::to_string(static_cast<int>(order.action)) + " about " + message.id
                       + " of deed " + message.answer_id);
-    if (erases && !message.answered)
+    if (erases({name, message}))
       (void)record({deed_kind::erased, deed_of_request(message)});
   }
   settle_after(draw(random_, 0us, 300us));

@@ -12,11 +12,10 @@ namespace {
 std::optional<session::outgoing_message> open_request_in(const std::string& name,
                                                          const blob& bytes) {
   session::stored_row row;
-  session::outgoing_message message;
-  if (!name.starts_with("out:") || !paxtor::decode(bytes.view(), row)
-      || !paxtor::decode(row.content.view(), message) || message.answered)
+  if (!name.starts_with("out:") || !paxtor::decode(bytes.view(), row))
     return std::nullopt;
-  return message;
+  auto message = session::message_in(row.content.view());
+  return message && !message->answered ? message : std::nullopt;
 }
 
 } // namespace
@@ -76,9 +75,10 @@ verdict row_checker::job_begins(cluster_id cluster, deed_id job) {
 verdict row_checker::judge(const state_checker::place& where, deed_id id) {
   const auto& done = deeds_.at(id);
   saved_.emplace(where.cluster, id);
-  if (done.what == deed::kind::sent)
+  const bool is_request = done.what == deed::kind::sent || done.what == deed::kind::kept;
+  if (is_request)
     cells_[where].open_requests.insert(id);
-  if (done.what == deed::kind::sent || done.what == deed::kind::alarm_set)
+  if (is_request || done.what == deed::kind::alarm_set)
     return {};
   const char* fault = nullptr;
   if (!saved_.contains({where.cluster, done.about}))
@@ -103,6 +103,8 @@ const char* row_checker::judge_receipt(const state_checker::place& where, deed_i
   known.receiver = where;
   if (known.outcome == deed::kind::not_run)
     return "runs, but its sender has saved that it never will";
+  if (deeds_.at(message).what == deed::kind::kept && !retried_.contains(message))
+    return "was refused, and runs again without a retry";
   if (known.is_imported)
     return nullptr;
   if (known.is_overtaken && known.outcome != deed::kind::unknown

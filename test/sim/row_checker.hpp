@@ -32,6 +32,7 @@ using deed_id = std::uint64_t;
 ///   run" only if that holds for the time before the import too.
 /// - C19: a one-way message may leave the outbox with any save after its answer.
 /// - C20: an erase that does not warn lets no message take effect a second time.
+/// - C22: a refused message is kept as a new request, which runs only after an operator's retry.
 class row_checker {
 public:
   using map_content = std::map<std::string, std::string>;
@@ -42,11 +43,13 @@ public:
       received,
       alarm_set,
       rang,
-      // The outcomes of a request. The last is an operator's order, which no handler hears of.
+      // The outcomes of a request. `erased` is an operator's order, which no handler hears of.
       answered,
       not_run,
       unknown,
       erased,
+      /// As `sent`, for the copy of a refused message. It has no message before it.
+      kept,
     };
 
     kind what = kind::sent;
@@ -64,6 +67,8 @@ public:
   [[nodiscard]] verdict job_begins(cluster_id cluster, deed_id job);
   /// The sender of a one-way message has its answer. No deed says so, and a crash may undo it.
   void hears_answer(deed_id message) { heard_answers_.insert(message); }
+  /// An operator orders a retry. A crash may undo that too.
+  void retries(deed_id message) { retried_.insert(message); }
 
   /// The map after this turn. It is empty until the turn's owner changes it.
   [[nodiscard]] map_content& map_after(turn_id state) { return maps_[state]; }
@@ -109,6 +114,7 @@ private:
   std::map<std::pair<cluster_id, deed_id>, fate> fates_;
   /// Of all clusters, because a restored one has the saves of another.
   std::set<deed_id> heard_answers_;
+  std::set<deed_id> retried_;
   std::map<state_checker::place, cell_history> cells_;
   std::uint64_t effects_ = 0;
   std::uint64_t given_up_ = 0;

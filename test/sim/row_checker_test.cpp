@@ -80,6 +80,22 @@ TEST_CASE_FIXTURE(history, "row checker: a request has exactly one outcome") {
   }
 }
 
+TEST_CASE_FIXTURE(history, "row checker: a refused message stays, and runs only after a retry") {
+  const auto kept = second + 1;
+  SUBCASE("it has no row") {
+    CHECK_FALSE(saves("1", {{kind::kept}}));
+  }
+  SUBCASE("it runs by itself") {
+    CHECK(saves("1", {{kind::kept}}, row_of(kept)));
+    CHECK_FALSE(receives(kept));
+  }
+  SUBCASE("it is retried") {
+    CHECK(saves("1", {{kind::kept}}, row_of(kept)));
+    checker.retries(kept);
+    CHECK(receives(kept));
+  }
+}
+
 TEST_CASE_FIXTURE(history, "row checker: an import does not undo that a request has run") {
   CHECK(receives(first));
   CHECK(ends(first, kind::answered));

@@ -1,5 +1,5 @@
 // Two turn runners against a real registry: messages that are given up (C17), limits that must not
-// keep a backlog from draining (C18), and the steps that only tidy up (C19).
+// keep a backlog from draining (C18), the steps that only tidy up (C19), and refusals (C22).
 
 #include <algorithm>
 #include <functional>
@@ -177,13 +177,16 @@ struct party : session::turn_driver {
   run_message(const session::delivery::message& message) override {
     if (has_no_effect)
       return session::message_answer{blob{}};
+    if (!error.empty() && message.body.view().starts_with("no"))
+      return session::message_answer{blob{error}, true};
     if (auto failure = note(std::string{message.body.view().substr(0, 9)}))
       return *failure;
     return session::message_answer{blob{"ok"}};
   }
-  turn_result run_answer(const session::outgoing_message& message,
-                         const blob& /*answer*/) override {
+  turn_result run_answer(const session::outgoing_message& message, const blob& answer) override {
     const bool is_one_way = message.answer_handler.empty() && !message.answered;
+    if (is_one_way && !answer.empty())
+      (void)turns->rows().keep_refused(message, std::string{answer.view()});
     return is_one_way ? turn_result{} : note(message.answer_id + ":done");
   }
   turn_result run_no_answer(const session::outgoing_message& message, bool may_have_run) override {
@@ -231,6 +234,8 @@ struct party : session::turn_driver {
   bool fills = false;
   /// Its handler of messages changes nothing.
   bool has_no_effect = false;
+  /// Not empty: its error for each message that begins with "no".
+  std::string error;
   /// No thread takes a job.
   bool jobs_wait = false;
   int refusals = 0;
@@ -1409,6 +1414,213 @@ TEST_CASE("C17: an operator's order leaves the times of a sleeping sender as the
   const auto command = session::save_of_order(sender, {}, {message_order::kind::drop});
   CHECK(command.alarm_ms == 5'000);
   CHECK(command.tidy_ms == 6'000);
+}
+
+// -- C22 ------------------------------------------------------------------------------------------
+
+namespace {
+
+/// "b" refuses the messages that begin with "no".
+struct refusing_world : warm_world {
+  refusing_world() { b.error = "account 7 is closed"; }
+
+  /// Delivers all that can be, with the acks.
+  void drain() {
+    exchange();
+    idle_for(4 * session::tidy_delay_ms);
+    b.save();
+    idle_for(4 * session::tidy_delay_ms);
+  }
+  [[nodiscard]] texts refused() const {
+    texts bodies;
+    for (const auto& [row, message] : a.saved_messages())
+      if (message.is_refused)
+        bodies.emplace_back(message.body.view());
+    return bodies;
+  }
+  [[nodiscard]] message_order order_for_all(message_order::kind action) const {
+    message_order wanted{action};
+    for (const auto& [row, message] : a.saved_messages())
+      wanted.ids.emplace(row, message.id);
+    return wanted;
+  }
+};
+
+} // namespace
+
+TEST_CASE_FIXTURE(refusing_world, "C22: a refused message stays, and holds up nothing") {
+  for (const auto* body : {"1", "no", "2"})
+    a.send_one_way(body);
+  drain();
+  CHECK(b.value == "b 1 2 ");
+  CHECK(refused() == texts{"no"});
+  CHECK(a.saved_messages().size() == 1);
+  CHECK_FALSE(stored("b").extended);
+  CHECK(registry::causes_in(stored("a").stuck)
+        == texts{"its receiver refused it: account # is closed"});
+
+  // It costs no start, no save and no try, and a later message does not take its row.
+  CHECK(stored("a").wake_at == registry::wall_time_of(registry::latest_alarm_ms));
+  CHECK_FALSE(a.turns->rows().has_messages());
+  CHECK_FALSE(a.turns->is_busy());
+  const auto before = cost();
+  b.error.clear();
+  a.restart();
+  pass(24 * 3'600'000);
+  CHECK(a.tries.empty());
+  CHECK(cost() == before);
+  for (const auto* body : {"3", "4", "5", "6"})
+    a.send_one_way(body);
+  a.turns->on_erase();
+  drain();
+  CHECK(b.value == "b 1 2 3 4 5 6 ");
+  CHECK(refused() == texts{"no"});
+}
+
+TEST_CASE_FIXTURE(refusing_world, "C22: a crash before the sender's save loses no refusal") {
+  a.send_one_way("no");
+  a.save();
+  const auto sent = a.next_try();
+  (void)a.turns->on_try_ended(sent.lane, b.receive(sent));
+  a.restart();
+  b.error.clear();
+  drain();
+  CHECK(b.value == "b ");
+  CHECK(refused() == texts{"no"});
+}
+
+TEST_CASE_FIXTURE(refusing_world, "C22: a retry runs refused messages once, in their order") {
+  a.send_one_way("no1");
+  a.send_one_way("no2");
+  exchange();
+  (void)a.turns->on_order(order_for_all(message_order::kind::retry));
+  exchange();
+  REQUIRE(refused() == texts{"no1", "no2"});
+
+  // The receiver still has its errors of the last try.
+  b.error.clear();
+  const auto retry = order_for_all(message_order::kind::retry);
+  SUBCASE("the sender runs") {
+    (void)a.turns->on_order(retry);
+  }
+  SUBCASE("it does not") {
+    save_as_operator("a", session::save_of_order(stored("a"), a.saved_messages(), retry));
+    run("a");
+    a.restart();
+  }
+  exchange();
+  (void)a.turns->on_order(retry);
+  drain();
+  CHECK(b.value == "b no1 no2 ");
+  CHECK(is_tidy());
+}
+
+TEST_CASE_FIXTURE(refusing_world, "C22: a drop erases a refused message, and new labels do not") {
+  a.send_one_way("no");
+  drain();
+  (void)a.turns->on_order(order_for_all(message_order::kind::relabel));
+  a.save();
+  CHECK(a.tries.empty());
+  CHECK(refused() == texts{"no"});
+  (void)a.turns->on_order(order_for_all(message_order::kind::drop));
+  a.save();
+  CHECK(a.tries.empty());
+  CHECK(is_tidy());
+}
+
+TEST_CASE_FIXTURE(refusing_world, "C22: a request, and a message that is dropped, are not kept") {
+  SUBCASE("a request") {
+    a.send("no");
+    drain();
+    CHECK(a.value == "a no:done ");
+  }
+  SUBCASE("a drop while the refusal is on its way") {
+    a.send_one_way("no");
+    a.save();
+    const auto sent = a.next_try();
+    (void)a.turns->on_order(order_for_all(message_order::kind::drop));
+    finish(sent);
+    drain();
+  }
+  CHECK(is_tidy());
+}
+
+TEST_CASE_FIXTURE(refusing_world, "C22: a refusal that an erase has handed over is kept") {
+  a.send_one_way("no");
+  a.save();
+  (void)b.receive(a.next_try());
+  a.restart();
+  std::map<std::string, session::saved_answers> answers;
+  session::collect_answers(stored("b"), answers);
+  (void)a.turns->on_order(session::order_to_keep(answers.at("\"a\""), a.saved_messages()));
+  b.error.clear();
+  drain();
+  CHECK(b.value == "b ");
+  CHECK(refused() == texts{"no"});
+}
+
+TEST_CASE_FIXTURE(refusing_world, "C22: neither the quota nor a full sender loses a refusal") {
+  b.error = std::string(300, 'e');
+  std::size_t count = 0;
+  SUBCASE("the quota") {
+    for (; count < 300; ++count)
+      a.send_one_way("no");
+    a.save();
+    set_quota(1);
+  }
+  SUBCASE("the sender's 64 MiB") {
+    for (int row = 0; a.turns->rows().room() > (3U << 20U); ++row) {
+      REQUIRE(a.put(std::to_string(row), 900'000).why.empty());
+      a.save();
+    }
+    for (; a.turns->rows().room() > 500; ++count) {
+      a.send_one_way("no");
+      if (count % 1000 == 0)
+        a.save();
+    }
+  }
+  drain();
+  CHECK(a.refusals + b.refusals == 0);
+  CHECK(refused().size() == count);
+  CHECK(stored("a").bytes < registry::max_singleton_bytes + 2 * registry::max_cell_bytes);
+}
+
+TEST_CASE_FIXTURE(refusing_world, "C22: a stuck message and a refused one both show") {
+  a.send_one_way("no");
+  drain();
+  b.failing = {"bad"};
+  a.send_one_way("bad");
+  idle_for(1);
+  for (int minute = 0; minute < 2; ++minute) {
+    exchange();
+    pass(60'000);
+  }
+  CHECK(registry::causes_in(stored("a").stuck)
+        == texts{"its receiver failed: a bug bad", "its receiver refused it: account # is closed"});
+  b.failing.clear();
+  drain();
+  CHECK(registry::causes_in(stored("a").stuck).size() == 1);
+}
+
+TEST_CASE("C22: a host of 0.9.0 cannot send a refused message, and keeps all of it") {
+  const session::outgoing_message refused{.receiver = "\"b\"",
+                                          .spec = blob{"spec"},
+                                          .body = blob{"body"},
+                                          .error = "closed\nfor good",
+                                          .is_refused = true};
+  // That release reads the fields as they are stored, and saves its own error.
+  session::outgoing_message old;
+  REQUIRE(decode(session::content_of_message(refused).view(), old));
+  CHECK_FALSE(term::parse(old.receiver));
+  old.error = "its receiver's key or definition is malformed";
+  const auto read = [](const session::outgoing_message& saved) {
+    return session::message_in(encode(saved)).value_or(session::outgoing_message{});
+  };
+  CHECK(session::content_of_message(read(old)) == session::content_of_message(refused));
+
+  const auto dropped = read(session::as_withdrawn(old, session::withdrawal::dropped));
+  CHECK_FALSE(dropped.is_refused);
+  CHECK(dropped.receiver == refused.receiver);
 }
 
 } // namespace stuck_messages_test

@@ -6,6 +6,8 @@
 #include <unistd.h>
 
 #include "libpaxtor/base/json.hpp"
+#include "libpaxtor/registry/durable/cell.hpp"
+#include "libpaxtor/registry/history/event_recorder.hpp"
 #include "tools/cli/text.hpp"
 
 namespace paxtor::tools {
@@ -64,6 +66,9 @@ std::string show_since(const std::optional<wall_time>& when) {
 }
 
 std::optional<wall_time> first_alarm(const stored_state& state) {
+  // C22: a sender that has only refused messages has this wake time, which stands for none.
+  if (state.wake_at == registry::wall_time_of(registry::latest_alarm_ms))
+    return state.alarm;
   return state.alarm && state.wake_at ? std::min(state.alarm, state.wake_at)
                                       : std::max(state.alarm, state.wake_at);
 }

@@ -214,7 +214,8 @@ std::set<std::string> types_of_last_build(const member_list& list, const std::st
 bool needs_handler_of(const std::set<std::string>& types, const stored_state& sender,
                       const listed_message& listed) {
   const auto& message = listed.message;
-  return (message.is_waiting() && types.contains(listed.receiver_type))
+  // No wait would end a refusal.
+  return (message.is_waiting() && !message.is_refused && types.contains(listed.receiver_type))
          || (!message.answer_handler.empty() && types.contains(sender.type));
 }
 

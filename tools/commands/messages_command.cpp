@@ -114,6 +114,8 @@ void for_each_match(
 const char* state_of_message(const session::outgoing_message& message) {
   if (message.answered)
     return "answered";
+  if (message.is_refused)
+    return "refused";
   return message.is_waiting() ? "waiting" : "withdrawn";
 }
 
@@ -289,6 +291,7 @@ int run_order(const messages_args& args, std::chrono::milliseconds patience, mes
   const message_source source{*node, patience};
   message_table list{args.given.json};
   std::size_t done = 0;
+  bool may_run = false;
   std::vector<std::string> stopped;
   const auto apply = [&](const listed_sender& sender, const std::vector<listed_message>& matches) {
     order.ids.clear();
@@ -303,13 +306,17 @@ int run_order(const messages_args& args, std::chrono::milliseconds patience, mes
     for (const auto& listed : matches) {
       order.ids.emplace(listed.name, listed.message.id);
       receivers.insert(listed.message.receiver);
+      may_run = may_run || !listed.message.is_refused;
     }
     // The newest message to a receiver says which labels all of them ask for.
     if (order.action == message_order::kind::relabel)
       for (const auto& listed : sender.messages)
         if (receivers.contains(listed.message.receiver))
           order.ids.emplace(listed.name, listed.message.id);
-    if (!args.dry_run && !is_retry)
+    // The retry of any other message only ends a pause.
+    const bool sends_again = std::ranges::any_of(
+      matches, [](const listed_message& listed) { return listed.message.is_refused; });
+    if (!args.dry_run && (!is_retry || sends_again))
       put_into_history(*node, sender.state.key, verb, matches, patience);
     done += args.dry_run ? 0 : source.carry_out(sender, order, starts_sender);
     for (const auto& listed : matches)
@@ -338,10 +345,12 @@ int run_order(const messages_args& args, std::chrono::milliseconds patience, mes
     std::cout << past << " " << count_of_messages(done)
               << (done < list.count() ? "; the others were gone by then.\n" : ".\n");
   flush_output();
-  if (!args.dry_run && done > 0 && order.action == message_order::kind::drop)
+  if (args.dry_run || done == 0 || !may_run)
+    return exit_ok;
+  if (order.action == message_order::kind::drop)
     mention("a dropped message may have run, or still run. Its sender finds that out: see its "
             "handler of errors, or paxtor history SENDER for a send_durably");
-  else if (!args.dry_run && done > 0 && order.action == message_order::kind::erase)
+  else if (order.action == message_order::kind::erase)
     mention("an erased message may have run, or still run");
   return exit_ok;
 }
@@ -404,7 +413,7 @@ void add_messages_command(CLI::App& app, command_line& line) {
                "Example:\n  paxtor messages --summary");
 
   const auto [retry, retry_args] =
-    add_query(*list, line, "retry", "Try the matching messages again now, without their pause",
+    add_query(*list, line, "retry", "Try the matching messages again now, also refused ones",
               run_messages_retry);
   retry
     ->add_option_function<std::string>(

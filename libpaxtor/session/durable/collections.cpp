@@ -7,6 +7,7 @@
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
+#include "libpaxtor/registry/reports.hpp"
 
 namespace paxtor::session {
 
@@ -164,6 +165,25 @@ row_refusal collections::send(outgoing_message message) {
   if (refusal.why.empty())
     rows_.put(name, std::move(content));
   return refusal;
+}
+
+std::optional<std::string> collections::keep_refused(const outgoing_message& message,
+                                                     const std::string& error) {
+  if (message.withdrawn != withdrawal::none || canary("REFUSED_MESSAGE_IS_DELETED"))
+    return std::nullopt;
+  auto kept = message;
+  kept.is_refused = true;
+  kept.is_imported = false;
+  kept.answer.reset();
+  // The errors of a full outbox must not take the room that the cell keeps for receipts.
+  const bool has_room = rows_.bytes() <= registry::max_singleton_bytes + registry::max_cell_bytes;
+  kept.error = has_room ? registry::brief("its receiver refused it: " + error) : "refused";
+  const auto [name, content] = outbox_.make_row(std::move(kept));
+  const auto before = rows_.bytes();
+  rows_.put(name, content);
+  // The old row loses its body in the same turn.
+  credit_ += rows_.bytes() - before - message.body.size();
+  return outbox_.latest_id();
 }
 
 bool collections::has_reserve_for(const blob& content) const {

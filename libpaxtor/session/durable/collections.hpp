@@ -53,6 +53,11 @@ public:
   [[nodiscard]] std::string tag() const;
   /// A full singleton can still send a few small messages, such as that it erases itself.
   [[nodiscard]] row_refusal send(outgoing_message message);
+  /// C22: call it in the turn of a one-way message's answer, if that is an error. It keeps the
+  /// message until an operator retries or drops it, and no limit refuses that. Returns the new id,
+  /// since the receiver answers the old one with the same error. None: it was dropped already.
+  std::optional<std::string> keep_refused(const outgoing_message& message,
+                                          const std::string& error);
   /// Withdraws the requests and jobs whose answer would go to this handler with this id. Returns
   /// how many.
   std::size_t cancel(const std::string& handler, const std::string& id);
@@ -105,6 +110,7 @@ public:
   /// When the actor's function must run, if no caller comes. `woken_for_ms` is the wake time of the
   /// cell. 1: at once. 0: never.
   [[nodiscard]] std::uint64_t function_due_ms(std::uint64_t woken_for_ms) const;
+  /// Refused ones do not count.
   [[nodiscard]] bool has_messages() const { return !outbox_.is_empty(); }
 
   // -- for the durable_instance -------------------------------------------------------------------

@@ -68,12 +68,11 @@ bool read_mark_change(std::string_view name, const blob& bytes, state_change& ch
 }
 
 bool read_message_change(std::string_view name, const blob& bytes, state_change& change) {
-  outgoing_message message;
-  const bool waits =
-    paxtor::decode(decode_followed_row(bytes).content.view(), message) && message.is_waiting();
+  const auto message = message_in(decode_followed_row(bytes).content.view());
+  const bool waits = message && message->is_waiting();
   change.kind = waits ? change_kind::message : change_kind::erase_message;
   change.row = name.substr(outbox_prefix.size());
-  change.value = waits ? describe_waiting(message) : "";
+  change.value = waits ? describe_waiting(*message) : "";
   return true;
 }
 

@@ -10,6 +10,8 @@ namespace paxtor::session {
 std::optional<outgoing_message> after_order(const message_order& order, outgoing_message message) {
   switch (order.action) {
     case message_order::kind::retry:
+      if (std::exchange(message.is_refused, false))
+        message.error.clear();
       break;
     case message_order::kind::relabel:
       if (registry::singleton_spec spec; registry::decode(message.spec.view(), spec)) {
@@ -18,6 +20,9 @@ std::optional<outgoing_message> after_order(const message_order& order, outgoing
       }
       break;
     case message_order::kind::drop:
+      // Its receiver knows nothing of this id, and no handler waits for its outcome.
+      if (message.is_refused)
+        return std::nullopt;
       if (!message.answered)
         return as_withdrawn(std::move(message), withdrawal::dropped);
       // Its sender has had the outcome. The row goes by itself, unless its receiver is gone.

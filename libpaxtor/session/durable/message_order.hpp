@@ -20,11 +20,11 @@ namespace paxtor::session {
 struct message_order {
   /// Nodes of different releases send these numbers.
   enum class kind : std::uint8_t {
-    /// Ends their pauses.
+    /// Ends their pauses, and sends refused ones again.
     retry = 0,
-    /// The same, and their receiver's host needs `labels` from now on.
+    /// Ends their pauses, and their receiver's host needs `labels` from now on.
     relabel = 1,
-    /// Withdraws them, so that their sender hears the outcome.
+    /// Withdraws them, so that their sender hears the outcome. Erases refused ones.
     drop = 2,
     /// Erases them, and tells nobody.
     erase = 3,

@@ -7,27 +7,35 @@
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/characters.hpp"
+#include "libpaxtor/registry/cells/stuck_text.hpp"
 
 namespace paxtor::session {
 
 std::pair<std::string, blob> outbox::make_row(outgoing_message message) {
   ++last_number_;
-  message.id = hex_text(nonce_) + '-' + std::to_string(last_number_);
+  message.id = latest_id();
   return {name_of_message(last_number_), content_of_message(message)};
+}
+
+std::string outbox::latest_id() const {
+  return hex_text(nonce_) + '-' + std::to_string(last_number_);
 }
 
 void outbox::on_changed(const row_table& rows, const std::string& name, std::uint64_t save) {
   auto message = read_message(rows, name);
   auto found = entries_.find(name);
   const bool is_new = found == entries_.end();
-  if (is_new && !message)
-    return;
   if (is_new) {
+    follow_refusal(name, message);
+    if (!message)
+      return;
     std::uint64_t number = 0;
     std::from_chars(name.data() + outbox_prefix.size(), name.data() + name.size(), number, 16);
     last_number_ = std::max(last_number_, number);
+    if (message->is_refused && !canary("REFUSED_MESSAGE_IS_SENT"))
+      return;
     found = entries_.try_emplace(name).first;
-    if (save == 0 && !canary("RESTART_FORGETS_TRIES"))
+    if ((save == 0 || message->is_imported) && !canary("RESTART_FORGETS_TRIES"))
       found->second.state = message_state::in_doubt;
   } else {
     unlink(name, found->second);
@@ -68,6 +76,20 @@ void outbox::on_changed(const row_table& rows, const std::string& name, std::uin
   if (const auto& answer = known.message.answer)
     hear(name, known, *answer);
   schedule(lane_name);
+}
+
+void outbox::follow_refusal(const std::string& name,
+                            const std::optional<outgoing_message>& message) {
+  if (const auto before = refused_.extract(name)) {
+    has_new_refusals_ = true;
+    if (const auto cause = registry::cause_of(before.mapped()); --refusal_causes_.at(cause) == 0)
+      refusal_causes_.erase(cause);
+  }
+  if (!message || !message->is_refused)
+    return;
+  has_new_refusals_ = true;
+  refused_.emplace(name, message->error);
+  ++refusal_causes_[registry::cause_of(message->error)];
 }
 
 std::set<std::string>& outbox::lane::names_in(message_state state) {

@@ -75,6 +75,8 @@ struct save_progress {
 /// **Tidying up (C19).** The receiver must forget an answered message: it gets an *ack*. The ack of
 /// a message whose first try was answered is delayed, so that the lane's next delivery can carry
 /// it.
+///
+/// **Refused messages (C22)** are in no lane and have no timer. They only count as stuck.
 class outbox {
 public:
   /// These are as in `outgoing_message`.
@@ -115,12 +117,15 @@ public:
   // -- outbox.cpp: its rows and its lanes ---------------------------------------------------------
   /// Returns the name and content of the row for a new message.
   [[nodiscard]] std::pair<std::string, blob> make_row(outgoing_message message);
+  /// The id that `make_row` has given last.
+  [[nodiscard]] std::string latest_id() const;
   /// Call it for each row at the start, with a `save` of 0, and for each that a turn has changed.
   /// `save` has the row.
   void on_changed(const row_table& rows, const std::string& name, std::uint64_t save);
   void on_progress(const save_progress& progress);
   /// Ends the pauses that hold back the message in this row.
   void retry_now(std::uint64_t now_ms, const std::string& name);
+  /// It has no work. It may have refused messages.
   [[nodiscard]] bool is_empty() const { return entries_.empty(); }
 
   // -- outbox_tries.cpp ---------------------------------------------------------------------------
@@ -255,6 +260,8 @@ private:
   }
 
   // outbox.cpp
+  /// Keeps `refused_` and `refusal_causes_` up to date. Without a `message`, the row is gone.
+  void follow_refusal(const std::string& name, const std::optional<outgoing_message>& message);
   /// Takes the row out of its lane and its timer, or puts it in.
   void unlink(const std::string& name, entry& known);
   void link(const std::string& name, entry& known);
@@ -301,6 +308,10 @@ private:
   void note_error(std::uint64_t now_ms, const std::string& name, const back_off& pause,
                   const std::string& why);
   [[nodiscard]] std::string describe_oldest(std::uint64_t now_ms) const;
+  /// Empty if no message is refused.
+  [[nodiscard]] std::string describe_refused() const;
+  /// As many causes of refusals as a stuck text may name.
+  [[nodiscard]] std::set<std::string> some_refusal_causes() const;
 
   std::uint64_t nonce_;
   outbox_limits limits_;
@@ -308,6 +319,12 @@ private:
   std::uint64_t last_number_ = 0;
   std::uint64_t proof_save_ = 0;
   std::map<std::string, entry> entries_;
+  /// The error of each refused message, by the name of its row. `entries_` has none of these.
+  std::map<std::string, std::string> refused_;
+  /// How many of those errors have each cause.
+  std::map<std::string, std::size_t> refusal_causes_;
+  /// `stuck_` does not tell of the latest change of these two.
+  bool has_new_refusals_ = false;
   std::map<std::string, lane> lanes_;
   lane_queue messages_;
   lane_queue jobs_;
@@ -323,6 +340,8 @@ private:
   std::uint64_t next_tick_ms_ = 0;
   std::uint64_t wake_ms_ = 0;
   std::string stuck_;
+  /// Otherwise `stuck_` tells only of refused messages.
+  bool describes_oldest_ = false;
 };
 
 } // namespace paxtor::session

@@ -10,6 +10,12 @@
 
 namespace paxtor::session {
 
+namespace {
+
+constexpr std::size_t max_stuck_causes = 16;
+
+} // namespace
+
 void outbox::note_error(std::uint64_t now_ms, const std::string& name, const back_off& pause,
                         const std::string& why) {
   const auto found = entries_.find(name);
@@ -43,14 +49,30 @@ std::uint64_t outbox::wake_ms() const {
   return registry::wake_time(wake_ms_, has_deadline ? deadlines_.begin()->first : 0);
 }
 
+std::set<std::string> outbox::some_refusal_causes() const {
+  std::set<std::string> causes;
+  for (auto next = refusal_causes_.begin();
+       next != refusal_causes_.end() && causes.size() < max_stuck_causes; ++next)
+    causes.insert(next->first);
+  return causes;
+}
+
+std::string outbox::describe_refused() const {
+  if (refused_.empty())
+    return {};
+  return registry::stuck_text("refused messages wait for a retry or a drop ("
+                                + std::to_string(refused_.size()) + " in the outbox)",
+                              refused_.begin()->second, some_refusal_causes());
+}
+
 std::string outbox::describe_oldest(std::uint64_t now_ms) const {
-  constexpr std::size_t max_causes = 16;
   const auto& [name, oldest] = *entries_.begin();
   const auto& message = oldest.message;
   const auto& lane_error = lanes_.at(lane_of(message, name)).last_error;
   const auto& error = oldest.handler_error.empty() ? lane_error : oldest.handler_error;
   const auto age_s = (now_ms - message.queued_ms) / 1000;
-  std::set<std::string> causes;
+  auto causes = some_refusal_causes();
+  const auto max_causes = causes.size() + max_stuck_causes;
   for (const auto& [lane_name, known] : lanes_)
     if (!known.last_error.empty() && causes.size() < max_causes)
       causes.insert(registry::cause_of(known.last_error));
@@ -58,11 +80,11 @@ std::string outbox::describe_oldest(std::uint64_t now_ms) const {
     if (const auto& why = entries_.at(row).handler_error;
         !why.empty() && causes.size() < max_causes)
       causes.insert(registry::cause_of(why));
-  return registry::stuck_text((message.is_job() ? "the job " : "a message to ")
-                                + registry::brief(message.receiver) + " has waited for "
-                                + std::to_string(age_s) + " s (" + std::to_string(entries_.size())
-                                + " in the outbox)",
-                              error.empty() ? "no answer yet" : error, causes);
+  return registry::stuck_text(
+    (message.is_job() ? "the job " : "a message to ") + registry::brief(message.receiver)
+      + " has waited for " + std::to_string(age_s) + " s ("
+      + std::to_string(entries_.size() + refused_.size()) + " in the outbox)",
+    error.empty() ? "no answer yet" : error, causes);
 }
 
 void outbox::tick(std::uint64_t now_ms, std::uint64_t ahead_ms) {
@@ -76,19 +98,24 @@ void outbox::tick(std::uint64_t now_ms, std::uint64_t ahead_ms) {
   const bool is_stuck = !entries_.empty()
                         && now_ms >= oldest->second.message.queued_ms + limits_.stuck_after_ms
                         && !awaits_ack_time(oldest->first, oldest->second);
-  if (!is_stuck)
-    stuck_.clear();
+  const bool has_news = std::exchange(has_new_refusals_, false);
+  if (!is_stuck && (std::exchange(describes_oldest_, false) || has_news))
+    stuck_ = describe_refused();
   if (entries_.empty() || canary("MESSAGES_WAKE_NOBODY")) {
-    next_tick_ms_ = wake_ms_ = 0;
+    next_tick_ms_ = 0;
+    // A refused message needs no instance. But only a cell with a wake time is searched for
+    // messages, and keeps the definition that starts its sender after a retry.
+    wake_ms_ = refused_.empty() ? 0 : registry::latest_alarm_ms;
     return;
   }
   const auto newest_age_ms = now_ms - std::min(now_ms, entries_.rbegin()->second.message.queued_ms);
   const auto sleep_ms =
     std::clamp(newest_age_ms / 6, limits_.wake_every_ms, limits_.longest_sleep_ms);
-  if (next_tick_ms_ <= now_ms || next_tick_ms_ > now_ms + sleep_ms) {
+  if (has_news || next_tick_ms_ <= now_ms || next_tick_ms_ > now_ms + sleep_ms) {
     next_tick_ms_ = now_ms + sleep_ms;
     // A host whose clock is years ahead must not let the messages sleep for years.
     wake_ms_ = next_tick_ms_ - ahead_ms;
+    describes_oldest_ = is_stuck;
     if (is_stuck)
       stuck_ = describe_oldest(now_ms);
   }

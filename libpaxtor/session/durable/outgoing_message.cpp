@@ -1,5 +1,7 @@
 #include "libpaxtor/session/durable/outgoing_message.hpp"
 
+#include <utility>
+
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/base/codec.hpp"
@@ -46,15 +48,31 @@ std::string name_of_message(std::uint64_t number) {
 }
 
 blob content_of_message(const outgoing_message& message) {
-  return encode_blob(message);
+  if (!message.is_refused)
+    return encode_blob(message);
+  auto stored = message;
+  stored.receiver += '\n' + std::exchange(stored.error, {});
+  return encode_blob(stored);
+}
+
+std::optional<outgoing_message> message_in(std::string_view content) {
+  outgoing_message message;
+  if (!paxtor::decode(content, message))
+    return std::nullopt;
+  if (const auto end = message.receiver.find('\n'); end != std::string::npos && !message.is_job()) {
+    // 0.9.0 withdraws it at an operator's drop.
+    message.is_refused = message.is_waiting();
+    message.error = message.receiver.substr(end + 1);
+    message.receiver.resize(end);
+  }
+  return message;
 }
 
 std::optional<outgoing_message> read_message(const row_table& rows, const std::string& name) {
   const auto* row = name.starts_with(outbox_prefix) ? rows.find(name) : nullptr;
-  outgoing_message message;
-  if (row == nullptr || !paxtor::decode(row->content.view(), message))
-    return std::nullopt;
-  message.is_imported = message.is_imported || row->is_imported;
+  auto message = row != nullptr ? message_in(row->content.view()) : std::nullopt;
+  if (message && row->is_imported)
+    message->is_imported = true;
   return message;
 }
 

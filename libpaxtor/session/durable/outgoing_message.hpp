@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "libpaxtor/base/blob.hpp"
 #include "libpaxtor/base/fields.hpp"
@@ -53,9 +54,12 @@ struct outgoing_message {
   // A row that 0.8.0 has saved ends here.
   /// The traceparent of the handler that has sent it. Empty: none.
   std::string trace{};
+  /// C22: its receiver has refused it with `error`, and it waits for an operator. It is stored as
+  /// `content_of_message` says.
+  bool is_refused = false;
 
   [[nodiscard]] bool is_job() const { return spec.empty(); }
-  /// Its receiver is still to get it.
+  /// Its receiver is still to get it. That includes a refused one.
   [[nodiscard]] bool is_waiting() const {
     return !answered && withdrawn == withdrawal::none && !answer;
   }
@@ -79,7 +83,12 @@ struct outgoing_message {
 
 /// The names of the rows are in the order of their numbers, which is the order of sending.
 [[nodiscard]] std::string name_of_message(std::uint64_t number);
+/// A refused message is stored with a line break and its error behind its receiver. That is no key,
+/// so a host of 0.9.0 keeps the row as stuck, in a lane of its own. It would skip a new field, send
+/// the message, and delete it at the next refusal.
 [[nodiscard]] blob content_of_message(const outgoing_message& message);
+/// The inverse. None if these bytes are no message.
+[[nodiscard]] std::optional<outgoing_message> message_in(std::string_view content);
 /// None if there is no such row, or it is no message.
 [[nodiscard]] std::optional<outgoing_message> read_message(const row_table& rows,
                                                            const std::string& name);

@@ -78,7 +78,7 @@ caf::behavior mailbox_behavior(durable<mailbox_state>* self, const std::string& 
       ++tries_of_bad_notes;
       throw std::runtime_error{"no such product"};
     }
-    if (text == "unwanted")
+    if (text == "unwanted" && self->state().count == 0)
       throw make_app_error("unwanted", "no advertising"); // NOLINT: that is how to refuse.
     if (text == "for old" && release != "old")
       throw std::runtime_error{"only the old release takes it"};

@@ -6,7 +6,7 @@
 ///
 ///   "bad..."     the handler throws "no such product"
 ///   "for old"    the handler throws unless the host's release is "old"
-///   "unwanted"   the handler refuses it with an app error
+///   "unwanted"   the handler refuses it with an app error, until the first add
 ///   "private"    it is accepted, but its sender's handler throws while the sender's count is 0
 ///   "crash"      the handler aborts its process
 ///

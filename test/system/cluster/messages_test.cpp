@@ -223,8 +223,43 @@ TEST_CASE_FIXTURE(post_office,
 
   ask("shop", {{"to", "stock"}, {"post", "bad"}});
   await_errors("no such product");
+  const auto dropped = run({"messages", "drop", "--error", "no advertising"});
+  CHECK(contains(dropped.out, "Dropped 1 message."));
+  CHECK_FALSE(contains(dropped.err, "may have run"));
   CHECK(contains(run({"messages", "drop", "--from", "shop"}).err, "may have run, or still run"));
   await_history("shop", "was dropped, and has not run, and never will");
+}
+
+TEST_CASE_FIXTURE(post_office, "messages: a refused one stays until it is retried") {
+  ask("shop", {{"to", "stock"}, {"post", "unwanted"}});
+  send("shop", "stock", "behind");
+  await_state("shop", "outcomes", R"([["behind", "answered"]])");
+  const auto kept = await_errors("no advertising");
+  CHECK(kept["state"] == "refused");
+  CHECK(kept["to"] == "stock");
+  CHECK(kept["arguments"].back() == "unwanted");
+  CHECK(contains(run({"status"}).out, R"(stuck messages of "shop": its receiver refused it)"));
+  CHECK(contains(succeed({"state", "follow", "shop", "--until-current"}), kept["id"]));
+
+  SUBCASE("its sender runs") {}
+  SUBCASE("its sender is restored from an export") {
+    succeed({"singleton", "stop", "shop"});
+    REQUIRE(eventually(in_time, [&] { return is_stopped("shop"); }));
+    const scratch files;
+    const auto file = files.write("all", succeed({"state", "export"}));
+    succeed({"state", "erase", "shop"});
+    succeed({"singleton", "stop", "stock"});
+    succeed({"state", "import", file, "--overwrite", "--restart"});
+    CHECK(await_errors("no advertising")["id"] == kept["id"]);
+  }
+  ask("stock", {{"add", 1}});
+  CHECK(ask("stock")["received"] == json::array({"behind"}));
+  CHECK(contains(succeed({"messages", "retry", "--from", "shop", "--id", kept["id"]}),
+                 "Retried 1 message."));
+  await_state("stock", "received", R"(["behind", "unwanted"])");
+  CHECK(eventually(in_time, [&] { return list().empty(); }));
+  CHECK(eventually(in_time, [&] { return !contains(run({"status"}).out, "stuck messages"); }));
+  CHECK(contains(succeed({"history", "shop"}), "asked to retry 1 message"));
 }
 
 TEST_CASE_FIXTURE(post_office, "messages: one that has run does not run again after an erase") {
