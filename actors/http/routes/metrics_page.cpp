@@ -353,7 +353,7 @@ void add_stored_data(page& to, const net::metrics& from) {
   to.show("paxtor_cluster_states_near_limit",
           "Keys whose saved state has more than 80 % of its size limit", learner.states_near_limit);
   to.show("paxtor_cluster_stuck_outboxes",
-          "Singletons with a durable message or job that has waited for more than a minute",
+          "Singletons with a refused durable message, or a message or job older than a minute",
           learner.stuck_outboxes);
   to.show("paxtor_cluster_alarms", "Alarms that are set, except those of stopped singletons",
           learner.alarms);
