@@ -237,8 +237,8 @@ public:
 
   /// Saves a message with this handler's changes. It then takes effect exactly once in `receiver`,
   /// a durable singleton's handle from `cluster::name`, through any crash, sleep or deploy. The
-  /// messages to one receiver keep their order. If its handler returns an error, the sender's
-  /// history has that.
+  /// messages to one receiver keep their order. If its handler returns an error, the sender keeps
+  /// it until an operator retries or drops it.
   template <class Handle, class... Args>
   void send_durably(const Handle& receiver, Args&&... args) {
     send_checked(nullptr, receiver, std::forward<Args>(args)...);
