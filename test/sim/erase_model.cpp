@@ -10,7 +10,8 @@ void erase_model::begin(const term& name) {
   all_->note(0, "an operator at " + home_->name() + " begins to erase " + name.text());
   const auto work = std::make_shared<session::erasure>(
     name, registry::control{{}, name, registry::control_action::erase, {}},
-    session::erasure::limits{.instance_until = now + ttl, .until = now + ttl * 2, .patience = ttl});
+    session::erasure::limits{
+      .instance_until = now + ttl, .until = now + ttl * 2, .patience = ttl, .forces = true});
   plan(work, work->begin(now));
 }
 

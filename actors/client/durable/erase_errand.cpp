@@ -18,6 +18,7 @@
 #include <paxtor/error.hpp>
 
 #include "actors/common/boot_clock.hpp"
+#include "actors/common/instance_state.hpp"
 #include "actors/durable/save_messages.hpp"
 #include "actors/singleton/specs.hpp"
 #include "libpaxtor/session/durable/erasure.hpp"
@@ -28,14 +29,14 @@ namespace {
 
 session::erasure::limits limits_of_erase(const detail::call_body& call,
                                          std::optional<duration> patience) {
-  using std::chrono::seconds;
-  const auto now = boot_now();
-  const auto half = patience.value_or(seconds{60}) / 2;
-  if (call.on_risk)
-    return {.instance_until = now + half, .until = now + half};
-  // A program expects its answer before the instance has ended, and may itself be that instance.
-  return {.instance_until = now + std::min<duration>(half, seconds{2}),
-          .until = now + std::min<duration>(half, seconds{10})};
+  // By default this outlasts the move_timeout, after which a host kills an instance that hangs.
+  const auto until = boot_now() + patience.value_or(std::chrono::seconds{60}) * 3 / 4;
+  return {.instance_until = until, .until = until, .forces = static_cast<bool>(call.on_risk)};
+}
+
+bool is_instance_of(const caf::strong_actor_ptr& actor, const term& name) {
+  const auto instance = find_instance(actor.get());
+  return instance && instance->key() == name.text();
 }
 
 class erase_errand : public caf::event_based_actor {
@@ -57,6 +58,10 @@ public:
   caf::behavior make_behavior() override {
     return {
       [this](erase_atom) -> caf::result<caf::message> {
+        is_own_key_ = is_instance_of(current_sender(), receiver_);
+        // An instance that erases itself may be unable to end before it has the answer.
+        if (is_own_key_)
+          erasure_.shorten_wait_for_instance(boot_now() + std::chrono::seconds{2});
         promise_ = make_response_promise();
         plan(erasure_.begin(boot_now()));
         return caf::delegated<caf::message>{};
@@ -124,11 +129,10 @@ private:
   void on_reply(const registry::report& reply) {
     if (plan(erasure_.on_reply(boot_now(), reply)))
       return;
+    if (const auto code = erasure_.refusal())
+      return refuse(*code);
     if (const auto& risk = erasure_.risk(); !risk.empty() && on_risk_)
       on_risk_(risk);
-    else if (!risk.empty())
-      log_.warn("an erased singleton's latest messages may run again: see paxtor messages --to",
-                {{"name", receiver_.text()}, {"why", risk}});
     const auto* told = std::get_if<control_report>(&reply);
     if (told == nullptr)
       return finish(std::get<save_report>(reply));
@@ -137,10 +141,24 @@ private:
   }
 
   void on_failed(const caf::error& why) {
-    if (!plan(erasure_.on_error(boot_now(), code_of(why), describe(why))))
-      finish(why == caf::sec::request_receiver_down
-               ? make_error(errc::not_joined, "this node has left the cluster")
-               : why);
+    if (plan(erasure_.on_error(boot_now(), code_of(why), describe(why))))
+      return;
+    if (why == caf::sec::request_receiver_down)
+      return finish(make_error(errc::not_joined, "this node has left the cluster"));
+    if (const auto code = erasure_.refusal())
+      return refuse(*code);
+    finish(why);
+  }
+
+  void refuse(errc code) {
+    auto text = "nothing was erased, because " + erasure_.risk();
+    if (code == errc::busy)
+      text += is_own_key_ ? ". A singleton erases its own state with self->erase()"
+                          : ", so a durable message could run again. See paxtor why and paxtor "
+                            "messages --to, and try again, or use paxtor state erase --force";
+    // The caller may be an instance that has ended meanwhile.
+    log_.warn("a singleton was not erased", {{"name", receiver_.text()}, {"why", text}});
+    finish(make_error(code == errc::none ? errc::not_delivered : code, std::move(text)));
   }
 
   void finish(auto answer) {
@@ -154,6 +172,7 @@ private:
   std::function<void(const std::string&)> on_risk_;
   caf::response_promise promise_;
   term receiver_;
+  bool is_own_key_ = false;
   std::optional<time_point> deadline_;
   session::erasure erasure_;
   session::erasure::step step_;

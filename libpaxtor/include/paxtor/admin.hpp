@@ -116,7 +116,7 @@ public:
   }
 
   /// Erases the state of a key that has no owner, with its alarm. Answers a `save_report`.
-  /// ERRORS: busy: the key has an owner; conflict; outcome_unknown.
+  /// ERRORS: busy: the key has an owner, or as for erase_singleton; conflict; outcome_unknown.
   template <class Self>
   auto erase_state(Self&& self, state_kind kind, const key& k,
                    const state_options& options = {}) const {
@@ -124,8 +124,9 @@ public:
   }
 
   /// As stop_singleton, and erases the singleton's state when its instance has ended. An always-on
-  /// singleton then starts again. The answer waits up to 2 s for that end. After that, the log
-  /// warns that a durable message may run again.
+  /// singleton then starts again. The answer waits for that end, for at most 45 s or three quarters
+  /// of the deadline.
+  /// ERRORS: busy: nothing was erased, because a durable message could then run again.
   template <class Self>
   auto erase_singleton(Self&& self, const key& name, const ask_options& options = {}) const {
     return of_.submit(self, detail::erase_singleton_call(name, options));

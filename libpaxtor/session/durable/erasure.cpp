@@ -31,7 +31,7 @@ registry::query smallest_page(term name, std::string_view from = {}) {
 
 auto erasure::ask(phase next, decltype(step::request) request, duration delay) -> step {
   phase_ = next;
-  if (next == phase::erasing || next == phase::last_erase)
+  if (next == phase::erasing || next == phase::last_erase || next == phase::releasing)
     return {std::move(request)};
   return {std::move(request),
           std::clamp<duration>(limits_.until - now_, erasure_pause, limits_.patience), delay};
@@ -78,6 +78,7 @@ auto erasure::on_reply(time_point now, const registry::report& reply) -> step {
       return await_end(std::get<std::optional<singleton_report>>(reply));
     case phase::last_erase:
     case phase::erasing:
+    case phase::releasing:
       break;
   }
   return {};
@@ -91,7 +92,8 @@ auto erasure::on_error(time_point now, errc code, const std::string& why) -> ste
     case phase::answers:
     case phase::holding:
     case phase::ending:
-      return erase_anyway(why);
+      // Only the erase itself can have an unknown outcome.
+      return give_up(why, code == errc::outcome_unknown ? errc::timed_out : code);
     case phase::saving:
       // A sender that runs has mostly saved the answer by itself after one pause.
       if (code == errc::busy && std::exchange(was_busy_, true))
@@ -101,6 +103,8 @@ auto erasure::on_error(time_point now, errc code, const std::string& why) -> ste
       [[fallthrough]];
     case phase::sender:
     case phase::ordering:
+      if (code == errc::forbidden)
+        return give_up(why, code);
       if (now < pass_until_
           && (has_changed || code == errc::not_delivered || code == errc::outcome_unknown
               || code == errc::overloaded))
@@ -112,9 +116,10 @@ auto erasure::on_error(time_point now, errc code, const std::string& why) -> ste
       if (!has_changed || (code == errc::busy && !stops()))
         break;
       if (now >= limits_.until)
-        return erase_anyway(why);
+        return give_up(why);
       return stops() ? hold() : begin_pass();
     case phase::last_erase:
+    case phase::releasing:
       break;
   }
   return {};
@@ -133,7 +138,7 @@ auto erasure::read_sender(duration delay) -> step {
   if (answers_.empty())
     return end_pass();
   if (now_ >= limits_.until)
-    return erase_anyway("its senders have not taken their answers in time");
+    return give_up("its senders have not taken their answers in time");
   sender_ = {};
   messages_.clear();
   return ask(phase::sender, smallest_page(term::from_canonical(answers_.begin()->first)), delay);
@@ -167,7 +172,7 @@ auto erasure::next_sender() -> step {
 auto erasure::end_pass() -> step {
   // The instance may be about to answer other senders than the one that has failed.
   if (!risk_.empty())
-    return stops() && !has_held_ && now_ < limits_.instance_until ? hold() : erase_anyway(risk_);
+    return stops() && !has_held_ && now_ < limits_.instance_until ? hold() : give_up(risk_);
   auto exact = erase_;
   auto& if_version = stops() ? std::get<registry::control>(exact).if_version
                              : std::get<registry::save>(exact).if_version;
@@ -188,14 +193,20 @@ auto erasure::await_end(const std::optional<singleton_report>& singleton) -> ste
   if (!singleton || singleton->state != singleton_state::stopping)
     return begin_pass();
   if (now_ >= limits_.instance_until)
-    return erase_anyway("its instance was still at work");
+    return give_up("its instance was still at work");
   return ask(phase::ending, registry::query{registry::query_name{name_}}, erasure_pause);
 }
 
-auto erasure::erase_anyway(const std::string& why) -> step {
+auto erasure::give_up(const std::string& why, errc code) -> step {
   if (risk_.empty())
     risk_ = why.empty() ? "a request has failed" : why;
-  return ask(phase::last_erase, erase_);
+  if (limits_.forces)
+    return ask(phase::last_erase, erase_);
+  refusal_ = code;
+  if (!has_held_)
+    return {};
+  return ask(phase::releasing, registry::command{registry::control{
+                                 {}, name_, registry::control_action::release, {}}});
 }
 
 } // namespace paxtor::session

@@ -3,6 +3,7 @@
 /// \file
 /// An operator's erase of a singleton, which must not let a durable message run again (C17, C20).
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -21,8 +22,7 @@ namespace paxtor::session {
 /// So each *pass* moves the answers to their senders, and then erases the version that it has read.
 /// If the singleton runs or has saved again, the key is held, and another pass follows.
 ///
-/// No failure may keep anybody from erasing data. So it erases at last in any case, and has a
-/// `risk`.
+/// If that fails, it ends its hold and refuses. Only `limits::forces` erases all the same.
 class erasure {
 public:
   struct limits {
@@ -31,6 +31,8 @@ public:
     time_point until;
     /// For the senders of one pass, and for each request but the erase.
     duration patience = std::chrono::seconds{10};
+    /// No failure may keep an operator from erasing data.
+    bool forces = false;
   };
 
   /// For the instance of a sender. Any reply will do.
@@ -39,13 +41,13 @@ public:
     std::string type;
     message_order order;
   };
-  /// The latest reply or error is that of the erase.
+  /// The latest reply or error is that of the erase, unless there is a `refusal`.
   struct finished {};
 
   /// The driver waits for `delay`, makes the request, and passes on its outcome.
   struct step {
     std::variant<finished, registry::query, registry::command, sender_order> request{};
-    /// None: it is the erase, which has all the time of its caller.
+    /// None: it is the erase or the release, which has all the time of its caller.
     std::optional<duration> timeout{};
     duration delay{};
   };
@@ -54,12 +56,18 @@ public:
   erasure(term name, registry::command erase, limits within)
       : name_(std::move(name)), erase_(std::move(erase)), limits_(within) {}
 
+  void shorten_wait_for_instance(time_point until) {
+    limits_.instance_until = std::min(limits_.instance_until, until);
+  }
+
   [[nodiscard]] step begin(time_point now);
   [[nodiscard]] step on_reply(time_point now, const registry::report& reply);
   [[nodiscard]] step on_error(time_point now, errc code, const std::string& why);
 
-  /// Why a message may run again. Empty: none can.
+  /// Why a message may run again after an erase. Empty: none can.
   [[nodiscard]] const std::string& risk() const { return risk_; }
+  /// Set: nothing was erased, because of the `risk`. It is `busy`, or a request's error.
+  [[nodiscard]] std::optional<errc> refusal() const { return refusal_; }
   /// The instance that the hold has ended, just after that order.
   [[nodiscard]] const std::optional<singleton_report>& stopped() const { return stopped_; }
 
@@ -74,6 +82,7 @@ private:
     holding,
     ending,
     last_erase,
+    releasing,
   };
 
   [[nodiscard]] step ask(phase next, decltype(step::request) request, duration delay = {});
@@ -85,7 +94,7 @@ private:
   [[nodiscard]] step end_pass();
   [[nodiscard]] step hold();
   [[nodiscard]] step await_end(const std::optional<singleton_report>& singleton);
-  [[nodiscard]] step erase_anyway(const std::string& why);
+  [[nodiscard]] step give_up(const std::string& why, errc code = errc::busy);
   [[nodiscard]] bool stops() const { return std::holds_alternative<registry::control>(erase_); }
 
   term name_;
@@ -104,6 +113,7 @@ private:
   bool has_held_ = false;
   std::optional<singleton_report> stopped_;
   std::string risk_;
+  std::optional<errc> refusal_;
 };
 
 } // namespace paxtor::session
