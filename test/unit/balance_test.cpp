@@ -425,6 +425,26 @@ TEST_CASE_FIXTURE(fleet, "R22: without the option, a lasting imbalance only caus
   CHECK(leader.warning().empty());
 }
 
+TEST_CASE_FIXTURE(fleet, "R22: no warning advises a rebalance that would reset a plain singleton") {
+  host_setup setup;
+  bool may_move = false;
+  SUBCASE("with rebalance_after") {}
+  SUBCASE("without it") {
+    leader = balancer{0s};
+  }
+  SUBCASE("but its type may allow that") {
+    leader = balancer{0s};
+    setup.types.push_back(std::string{"task"}.append(rebalance_tag_suffix));
+    may_move = true;
+  }
+  add("h1", setup);
+  start("plain", 40, task());
+  add("h2", setup);
+  lead(7 * calm);
+  CHECK(warns("spread unevenly"));
+  CHECK(warns("paxtor rebalance") == may_move);
+}
+
 TEST_CASE_FIXTURE(fleet, "R22: each new imbalance must last before it causes a warning") {
   leader = balancer{0s};
   scale_out(30);

@@ -25,6 +25,14 @@ std::string describe_decline(const failed_move& last) {
   return "node " + last.node + " has declined to move " + last.name + ": " + last.error;
 }
 
+/// `paxtor rebalance` may move any singleton, and a plain one would lose its memory.
+bool has_singleton_that_must_stay(const registry::sessions& hosts) {
+  return std::ranges::any_of(hosts.all(), [](const auto& entry) {
+    const auto& host = entry.second;
+    return host.open && host.hosted.size() - host.of_hosted.moving > host.rebalanced_load;
+  });
+}
+
 } // namespace
 
 std::optional<registry::balance_step> balancer::tick(time_point now,
@@ -170,24 +178,29 @@ void balancer::survey(time_point now, const registry::balance_view& view) {
 
 std::string balancer::advice(time_point now, const registry::balance_view& view,
                              const registry::balance_step::move& wanted) const {
-  if (wait_ == duration::zero())
-    return "run paxtor rebalance, or give the voters the option rebalance_after";
   const auto& record = view.records.all().at(wanted.name);
+  const bool resets_some = has_singleton_that_must_stay(view.hosts);
+  if (wait_ == duration::zero())
+    return resets_some ? "give the voters the option rebalance_after. It leaves plain types alone, "
+                         "unless they have the option rebalance, because a move resets them"
+                       : "run paxtor rebalance, or give the voters the option rebalance_after";
   for (const auto host : {wanted.target, record.host()})
     if (auto trouble = trust_.trouble(now, view, host);
         !trouble.empty() && trust_.left_out().contains(host))
       return trouble;
   if (const auto unrest = hosts_.unrest().find(record.spec.type); unrest != hosts_.unrest().end())
     return "the automatic rebalance of type " + unrest->first + " waits, because " + unrest->second
-           + ": wait too, or run paxtor rebalance";
+           + (resets_some ? ": wait too" : ": wait too, or run paxtor rebalance");
   if (registry::moves_under_way(view.hosts) >= max_moving)
     return "the automatic rebalance waits for slow moves: paxtor names lists them";
   if (awaits_decliner_ && !view.round.last_decline.node.empty())
     return "the automatic rebalance tries again later, because "
            + describe_decline(view.round.last_decline);
-  return "the automatic rebalance leaves some alone, such as plain types, lock holders, and keys "
-         "that have moved already: paxtor rebalance moves those too, which releases their locks "
-         "and resets plain singletons";
+  if (resets_some)
+    return "the automatic rebalance leaves some alone, such as plain types, because a move resets "
+           "them: give a type that may lose its memory the option rebalance";
+  return "the automatic rebalance leaves some alone, such as lock holders, and keys that have "
+         "moved already: paxtor rebalance moves those too, which releases their locks";
 }
 
 std::string balancer::status(const registry::machine& state) const {
