@@ -56,8 +56,8 @@ struct call_body {
   caf::actor_addr waiter{};
   /// C17: the command erases this singleton, whose answers first go to their senders.
   std::optional<term> erases{};
-  /// If set, such an erase waits longer for the instance. Before the reply, this hears in place of
-  /// the log why a message may run again.
+  /// If set, such an erase goes on although a message may run again. Before the reply, this hears
+  /// why.
   std::function<void(const std::string&)> on_risk{};
 };
 
@@ -86,6 +86,10 @@ struct call_sender {
   template <class Self>
   static auto send(const cluster& node, Self&& self, call request) {
     return node.submit(std::forward<Self>(self), std::move(request));
+  }
+
+  [[nodiscard]] static caf::actor agent_of(const cluster& node, caf::actor_system& sys) {
+    return node.agent(sys);
   }
 
   [[nodiscard]] static const std::shared_ptr<actors::node>& node_of(const cluster& node) {

@@ -798,6 +798,35 @@ TEST_CASE("D9: a feed of one type erases a key that has another type now, and na
   }
 }
 
+TEST_CASE("D9: a feed that hides other types begins again, rather than name their keys") {
+  one_voter w;
+  w.log.save_state("a", "job");
+  w.log.save_state("stays", "job");
+  w.merge();
+  reader jobs{{.type = "job", .hides_other_types = true}};
+  (void)w.news_for(jobs);
+  const auto restart = [&w] {
+    w.merge();
+    w.voter.restart();
+  };
+  SUBCASE("while the voter remembers") {
+    w.log.erase("a");
+    w.log.save_state("secret", "task");
+    CHECK(w.news_for(jobs) == R"(erase "a"; )");
+  }
+  SUBCASE("after a restart") {
+    w.log.erase("a");
+    w.log.save_state("secret", "task");
+    restart();
+    CHECK(w.news_for(jobs) == R"(reset ; singleton "stays"; )");
+  }
+  SUBCASE("but not if only its own type has changed") {
+    w.log.save_state("a", "job");
+    restart();
+    CHECK(w.news_for(jobs) == R"(singleton "a"; )");
+  }
+}
+
 TEST_CASE("D9: a voter remembers a bounded number of erasures, and knows since when") {
   recent_erasures erasures;
   for (std::uint64_t i = 1; i <= recent_erasures::max_remembered_erasures + 2; ++i)

@@ -16,15 +16,15 @@
 
 namespace paxtor::detail {
 
-call follow_call(const follow_options& options) {
+call follow_call(const follow_options& options, bool hides_other_types) {
   if (options.key && !options.key->ok())
     return invalid_call(options.key->problem());
   if (!is_utf8(options.prefix))
     return invalid_call("the prefix is not UTF-8");
   if (options.prefix.size() > max_term_bytes || options.type.size() > registry::max_text_bytes)
     return invalid_call("the prefix is over 4 KiB, or the type over 1 KiB");
-  registry::feed_filter filter{options.type, options.prefix,
-                               options.key ? options.key->text() : ""};
+  registry::feed_filter filter{options.type, options.prefix, options.key ? options.key->text() : "",
+                               hides_other_types};
   const auto cursor = session::read_cursor(options.after, filter);
   if (!cursor)
     return invalid_call(cursor.why());
@@ -88,10 +88,11 @@ private:
 
 } // namespace
 
-void start_following(caf::actor agent, const caf::actor& reader, const follow_options& options) {
+void start_following(caf::actor agent, const caf::actor& reader, const follow_options& options,
+                     bool hides_other_types) {
   // Hidden, so that the actor system does not wait for it.
   reader->home_system().spawn<feed_relay, caf::hidden>(std::move(agent), reader,
-                                                       follow_call(options));
+                                                       follow_call(options, hides_other_types));
 }
 
 } // namespace paxtor::detail

@@ -9,6 +9,7 @@
 
 #include <paxtor/error.hpp>
 
+#include "actors/client/call.hpp"
 #include "actors/http/routes/api.hpp"
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/text.hpp"
@@ -51,7 +52,9 @@ public:
   const char* name() const override { return "paxtor.http.changes"; }
 
   caf::behavior make_behavior() override {
-    node_.follow(this, options_);
+    // A proxy may have confined this client to its filter, so it must learn no other key.
+    detail::start_following(detail::call_sender::agent_of(node_, system()),
+                            caf::actor_cast<caf::actor>(this), options_, true);
     return {
       [this](const change_list& page) {
         taken_ = make_response_promise();

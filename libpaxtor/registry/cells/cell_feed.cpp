@@ -119,7 +119,8 @@ private:
       const auto first = page_.next.next_change.number;
       const bool done = read_changes();
       // Only after the scan, because a merge may forget erased rows meanwhile.
-      if (source_.cells.knows_erasures_from(first) || canary("FEED_MISSES_ERASES"))
+      if (!must_start_over_
+          && (source_.cells.knows_erasures_from(first) || canary("FEED_MISSES_ERASES")))
         return done;
       start_over();
     }
@@ -296,8 +297,11 @@ private:
     if (!fits_key(key))
       return;
     if (!fits(key, head)) {
-      if (filter_.type.empty()
-          || source_.erasures.may_have(key.text(), filter_.type, page_.next.since))
+      if (filter_.hides_other_types && !filter_.type.empty() && filter_.key.empty()
+          && !source_.erasures.knows_all_after(page_.next.since))
+        must_start_over_ = true;
+      else if (filter_.type.empty()
+               || source_.erasures.may_have(key.text(), filter_.type, page_.next.since))
         add_erasure(key);
       return;
     }
@@ -546,6 +550,8 @@ private:
   std::size_t room_;
   /// A cell's row may come in parts.
   bool sends_parts_;
+  /// An erasure in this page could name a key of another type.
+  bool must_start_over_ = false;
   feed_page page_;
   /// Where the page has the change of each key.
   std::map<std::string, std::size_t> change_numbers_;

@@ -27,7 +27,7 @@ void recent_erasures::add(index entry, std::string_view key, std::string_view ty
 }
 
 bool recent_erasures::may_have(std::string_view key, std::string_view type, index since) const {
-  if (since < known_after_ && !canary("FEED_TRUSTS_MEMORY"))
+  if (!knows_all_after(since) && !canary("FEED_TRUSTS_MEMORY"))
     return true;
   const auto known = latest_.find(erasure_hash(key, type));
   return known != latest_.end() && known->second > since;

@@ -26,6 +26,8 @@ public:
   explicit recent_erasures(index known_after = {}) : known_after_(known_after) {}
 
   void add(index entry, std::string_view key, std::string_view type);
+  /// Whether it remembers all erasures after this entry.
+  [[nodiscard]] bool knows_all_after(index since) const { return since >= known_after_; }
   /// False only if no entry after `since` has taken a cell of this type from this key.
   [[nodiscard]] bool may_have(std::string_view key, std::string_view type, index since) const;
 

@@ -28,9 +28,12 @@ struct feed_filter {
   std::string prefix{};
   /// A canonical text.
   std::string key{};
+  /// The reader must not learn the keys of other types. If the voter cannot tell which keys have
+  /// lost a cell of `type`, it gets a reset in place of their erasures. No part of a cursor.
+  bool hides_other_types = false;
 
   bool operator==(const feed_filter&) const = default;
-  void fields(auto& archive) { archive(type, prefix, key); }
+  void fields(auto& archive) { archive(type, prefix, key, unless_default{hides_other_types}); }
 };
 
 /// Spares a reader that is behind what it has already.

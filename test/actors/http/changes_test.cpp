@@ -8,6 +8,7 @@
 #include "actors/http/routes/api.hpp"
 #include "actors/http/server/access.hpp"
 #include "libpaxtor/base/cbor.hpp"
+#include "libpaxtor/session/node/durable/feed_cursor.hpp"
 #include "test/actors/http/web.hpp"
 
 namespace http_changes_test {
@@ -192,6 +193,23 @@ TEST_CASE("http: the feed comes as pages, and as a stream that resumes") {
   CHECK(get(a.port, "/api/v1/changes?tag=x").status == 400);
   // An empty key must not mean all keys, for a proxy may allow only one.
   CHECK(get(a.port, "/api/v1/changes?key=").status == 400);
+}
+
+TEST_CASE("http: a feed of one type names no other key, however old its cursor is") {
+  web_node a{with_values()};
+  set_state(a, "a", 1);
+  const paxtor::registry::feed_filter carts{.type = "cart"};
+  const auto first = get(a.port, "/api/v1/changes?type=cart").json();
+  auto cursor = *paxtor::session::read_cursor(first.at("cursor").get<std::string>(), carts);
+  // As if the voter had restarted since.
+  cursor.position.since = paxtor::index{1};
+  const auto old = paxtor::session::cursor_text(cursor, carts);
+  set_state(a, "secret", 1, "order");
+  CHECK(summary_of(get(a.port, "/api/v1/changes?type=cart&after=" + old).json())
+        == R"(reset "" null; singleton "a" 1; )");
+  // A program may read all keys anyway, so it is spared the copy.
+  follower program{a, {.type = "cart", .after = old}};
+  CHECK(summary_of(program.next()) == R"(erase "secret" null; )");
 }
 
 TEST_CASE("http: a node that leaves closes its streams, and does not say that they have ended") {

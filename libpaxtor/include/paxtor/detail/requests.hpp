@@ -96,7 +96,8 @@ void start_watch(caf::actor agent, const caf::actor& watcher, std::string prefix
 /// The same with `holder_report`s.
 void start_observing(caf::actor agent, const caf::actor& observer, const key& k);
 /// The same with `change_list`s.
-void start_following(caf::actor agent, const caf::actor& reader, const follow_options& options);
+void start_following(caf::actor agent, const caf::actor& reader, const follow_options& options,
+                     bool hides_other_types = false);
 
 template <class Self>
 Self* self_pointer(Self* self) {

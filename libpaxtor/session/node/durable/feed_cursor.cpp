@@ -25,7 +25,8 @@ struct cursor_fields {
 };
 
 std::string cursor_check(const std::string& bytes, const registry::feed_filter& filter) {
-  const auto whose = canary("CURSOR_FITS_ANY_FILTER") ? std::string{} : paxtor::encode(filter);
+  const registry::feed_filter keys{filter.type, filter.prefix, filter.key};
+  const auto whose = canary("CURSOR_FITS_ANY_FILTER") ? std::string{} : paxtor::encode(keys);
   return sha256(bytes + whose).substr(0, cursor_check_bytes);
 }
 
