@@ -159,7 +159,13 @@ int run_state_repair(const repair_args& args, std::chrono::milliseconds patience
     message_ends ends{&source, nullptr, false};
     preview.add(&before, after, ends.replacement_for({}, true));
     preview.print_warnings();
-    if (!args.dry_run)
+    const auto objection =
+      args.force ? "" : preview.objection("let the filter print all lines of messages and parts");
+    if (args.dry_run && !objection.empty())
+      complain("the repair would be refused, because " + objection, exit_ok);
+    else if (!objection.empty())
+      refuse_repair(objection, exit_failure);
+    else if (!args.dry_run)
       save_repair(source, before, *command);
   }
   // Before the output, which a pager may block.
@@ -186,7 +192,8 @@ void add_repair_command(CLI::App& state_group, command_line& line) {
                  "kill the filter after this time, and change nothing (default: 5s)")
     ->type_name("TIME");
   sub->add_flag("--dry-run", args->dry_run, "show the difference, and let the singleton run");
-  sub->add_flag("--force", args->force, "save even if a large integer looks rounded");
+  sub->add_flag("--force", args->force,
+                "save even if a large integer looks rounded, or a message is at risk");
   add_query_flags(*sub, *args);
   sub->footer(
     R"(The filter is the command after --. It reads the key's export, and prints all lines that

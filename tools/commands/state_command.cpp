@@ -50,6 +50,7 @@ struct state_args : query_args {
   bool only_singletons = false;
   std::optional<std::string> from;
   std::optional<std::string> at;
+  bool force = false;
   // get
   std::optional<std::string> map;
   // list
@@ -69,7 +70,6 @@ struct state_args : query_args {
   // import
   std::string file;
   bool overwrite = false;
-  bool force = false;
   bool skip_existing = false;
   bool dry_run = false;
   bool restart = false;
@@ -92,8 +92,7 @@ list_options filter_of(const state_args& args) {
 }
 
 bool reads_archive(const state_args& args) {
-  return args.from
-         && (args.at || (!args.skip_damaged && is_sql_file(*args.from, sql_file_kind::archive)));
+  return args.from && (args.at || is_sql_file(*args.from, sql_file_kind::archive));
 }
 
 template <auto Command>
@@ -213,23 +212,25 @@ int run_state_list(const state_args& args, std::chrono::milliseconds patience) {
 
 // -- erase ----------------------------------------------------------------------------------------
 
-/// Makes an erasing call. Its warning goes to stderr, because the log of a command is off.
-auto erase_aloud(client& node, auto&& self, const detail::call& erase) {
+auto send_erase(client& node, auto&& self, const detail::call& erase, bool forces) {
   auto body = *erase.body;
-  body.on_risk = [name = body.erases.value_or(term{})](const std::string& why) {
-    complain("warning: the latest durable messages to " + name.text() + " may run again, because "
-               + why + "; see paxtor messages --to",
-             exit_ok);
-  };
+  if (forces)
+    body.on_risk = [name = body.erases.value_or(term{})](const std::string& why) {
+      complain("warning: the latest durable messages to " + name.text() + " may run again, because "
+                 + why + "; see paxtor messages --to",
+               exit_ok);
+    };
   return detail::call_sender::send(node.api(), self,
                                    {std::make_shared<const detail::call_body>(std::move(body))});
 }
 
 /// Stops the singleton, and waits until its instance has ended: that erases the state.
-void stop_and_erase(client& node, const key& name, std::chrono::milliseconds patience) {
+void stop_and_erase(client& node, const key& name, bool forces,
+                    std::chrono::milliseconds patience) {
   const auto deadline = std::chrono::steady_clock::now() + patience;
   const auto ordered = ask_cluster<control_report>(node, patience, [&](auto* self) {
-    return erase_aloud(node, self, detail::erase_singleton_call(name, {.deadline = patience}));
+    return send_erase(node, self, detail::erase_singleton_call(name, {.deadline = patience}),
+                      forces);
   });
   progress_reporter progress;
   progress.step("waiting for the instance to end");
@@ -252,13 +253,13 @@ int erase_one_state(const state_args& args, std::chrono::milliseconds patience) 
   auto& node = source.node();
   const auto state = only_state(source, args, name);
   if (state.kind == state_kind::singleton && !args.if_version)
-    stop_and_erase(node, name, patience);
+    stop_and_erase(node, name, args.force, patience);
   else
     (void)ask_cluster<save_report>(node, patience, [&](auto* self) {
-      return erase_aloud(
-        node, self,
-        detail::erase_state_call(state.kind, name,
-                                 {.if_version = args.if_version, .deadline = patience}));
+      return send_erase(node, self,
+                        detail::erase_state_call(
+                          state.kind, name, {.if_version = args.if_version, .deadline = patience}),
+                        args.force);
     });
   if (args.given.json)
     print_json({{"erased", 1}, {"kept", 0}});
@@ -271,10 +272,10 @@ int erase_one_state(const state_args& args, std::chrono::milliseconds patience) 
 int erase_states_by_prefix(const state_args& args, std::chrono::milliseconds patience) {
   auto source = open_source(args, patience);
   const auto erase = [&](caf::scoped_actor& self, const stored_state& state) {
-    return erase_aloud(
-      source.node(), self,
-      detail::erase_state_call(state.kind, nlohmann::json::parse(state.key),
-                               {.if_version = state.version, .deadline = patience}));
+    return send_erase(source.node(), self,
+                      detail::erase_state_call(state.kind, nlohmann::json::parse(state.key),
+                                               {.if_version = state.version, .deadline = patience}),
+                      args.force);
   };
   std::uint64_t erased = 0;
   std::uint64_t kept = 0;
@@ -319,7 +320,7 @@ int run_state_erase(const state_args& args, std::chrono::milliseconds patience) 
 
 void print_export(state_source& source, const stored_state& first_page, digest_writer& digests) {
   if (first_page.schema == registry::unfinished_import_schema) {
-    complain("warning: " + first_page.key + " is left out, because its import has not finished", 0);
+    source.leave_out_hidden(first_page);
   } else if (first_page.version == 0) {
     mention("the " + to_string(first_page.kind) + " " + first_page.key
             + " had no state then, so an import erases it");
@@ -329,6 +330,15 @@ void print_export(state_source& source, const stored_state& first_page, digest_w
     std::cout << export_line(*state) << '\n';
     digests.add(*state);
   }
+}
+
+/// Call it before the last line, so that an import refuses the file too.
+void refuse_hidden_keys(const state_source& source, const state_args& args) {
+  if (source.has_left_out_hidden() && !args.skip_damaged)
+    throw failure{"the export lacks the keys of an import that has not finished. Let that end, or "
+                  "run it again, and export afterwards. To do without these keys, add "
+                  "--skip-damaged",
+                  exit_failure};
 }
 
 /// Those of --key and --keys, each once.
@@ -390,6 +400,7 @@ int export_named_keys(const state_args& args, std::chrono::milliseconds patience
     for (const auto& state : states)
       print_export(source, state, digests);
   }
+  refuse_hidden_keys(source, args);
   std::cout << last_export_line(digests) << '\n';
   flush_output();
   return exit_ok;
@@ -419,9 +430,11 @@ int run_state_export(const state_args& args, std::chrono::milliseconds patience)
   };
   for (const auto kind : chosen_kinds(args))
     source.for_each_page(kind, filter_of(args), true, take);
-  // Before the last line, so that an import refuses an export that lacks a key. A part of a running
-  // cluster is not checked, because that would read all the rest.
-  if (!args.skip_damaged && flush_output().empty() && (is_whole || source.is_directory())) {
+  refuse_hidden_keys(source, args);
+  // Before the last line, so that an import refuses an export that lacks a key. A snapshot file or
+  // an archive notices a lost key by itself.
+  if (!args.skip_damaged && flush_output().empty()
+      && (is_whole || !args.from || source.is_directory())) {
     if (!is_whole)
       census.add_all(progress);
     census.check(progress);
@@ -456,6 +469,17 @@ void read_import_file(const std::string& file, state_spool& spool, digest_checke
   read_export(input, file, spool, digests, report(no_size ? 0 : size));
 }
 
+/// A dry run goes on, because its differences and warnings show what to correct.
+void refuse_risky_import(const change_preview& preview, bool is_dry_run) {
+  const auto objection = preview.objection(
+    "import its sender and its receiver from one export of a snapshot or an archive");
+  if (objection.empty())
+    return;
+  if (!is_dry_run)
+    throw failure{objection + ". Nothing was imported", exit_failure};
+  complain("the import would be refused, because " + objection, exit_ok);
+}
+
 int run_state_import(const state_args& args, std::chrono::milliseconds patience) {
   progress_reporter progress;
   state_spool spool;
@@ -464,7 +488,7 @@ int run_state_import(const state_args& args, std::chrono::milliseconds patience)
   progress.step("joining the cluster");
   state_source target{args.given, patience};
   auto choice = args.overwrite ? on_difference::overwrite : on_difference::refuse;
-  if (args.force)
+  if (args.overwrite && args.force)
     choice = on_difference::force;
   if (args.skip_existing)
     choice = on_difference::skip;
@@ -478,6 +502,9 @@ int run_state_import(const state_args& args, std::chrono::milliseconds patience)
   change_preview preview{now(), args.dry_run};
   const auto plan = plan_import(target, spool, digests, choice, args.restart, preview, progress);
   preview.print_warnings();
+  // An interrupted run has passed this check, and its hidden singletons wait for this one.
+  if (!args.force && plan.hidden == 0)
+    refuse_risky_import(preview, args.dry_run);
   if (preview.replaces_singleton())
     mention(
       "note: calls and durable messages that a replaced singleton has handled since the export "
@@ -597,11 +624,8 @@ void add_state_readers(CLI::App& group, command_line& line) {
       ->type_name("FILE")
       ->excludes(prefix);
     add_source_flags(*sub, *args);
-    sub
-      ->add_flag("--skip-damaged", args->skip_damaged,
-                 "leave out the states of a data directory that cannot be read")
-      ->excludes("--at")
-      ->needs("--from");
+    sub->add_flag("--skip-damaged", args->skip_damaged,
+                  "succeed without the keys that are lost, or hidden by an unfinished import");
     sub->remove_option(sub->get_option("--json"));
     sub->footer(
       R"(From a running cluster, each state is whole, but the states are of different moments. With
@@ -622,10 +646,8 @@ void add_state_writers(CLI::App& group, command_line& line) {
       ->required();
     auto* overwrite =
       sub->add_flag("--overwrite", args->overwrite, "replace states that differ from the file's");
-    sub
-      ->add_flag("--force", args->force,
-                 "replace them even if the file was edited and they have changed since")
-      ->needs(overwrite);
+    sub->add_flag("--force", args->force,
+                  "accept all risks: for messages, of rounding, and of an edited file");
     sub->add_flag("--restart", args->restart,
                   "end the file's singletons, and let their callers wait until it is imported");
     sub->add_flag("--skip-existing", args->skip_existing, "keep states that differ from the file's")
@@ -635,8 +657,9 @@ void add_state_writers(CLI::App& group, command_line& line) {
     add_query_flags(*sub, *args);
     sub->footer(
       R"(It first checks the whole file, and changes nothing if a line is wrong, a key has another
-state or an owner, or the quota has no room. If the export was edited, --overwrite refuses to
-replace a state that has changed since. No imported alarm or message starts a singleton before
+state or an owner, or the quota has no room. Without --force, it also refuses if a durable
+message could take effect twice or not at all, if a large integer looks rounded, or if the export
+was edited and a state has changed since. No imported alarm or message starts a singleton before
 all states are saved. Finish an import that was interrupted by running it again.
 A large import needs about as much room in TMPDIR (or /tmp) as the file has.
 
@@ -656,11 +679,13 @@ Example:
       ->type_name("N")
       ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{1} << 62U))
       ->needs(one_key);
+    sub->add_flag("--force", args->force, "even if a durable message to it may then run again");
     add_kind_flags(*sub, *args);
     add_query_flags(*sub, *args);
     sub->footer(
       R"(A singleton that runs is stopped first, and its next message starts it with an empty state.
-The state of a lock that is held is not erased (status 77).
+The state of a lock that is held is not erased (status 77). Nor is a singleton's, if its instance
+does not end in time, or the sender of a durable message does not take its answer.
 
 Example:
   paxtor state erase alice)");

@@ -367,7 +367,10 @@ TEST_CASE("archive: a key that an import hides is read as it was before") {
   const auto refused = ask({"export", "--at", "oldest"});
   CHECK(refused.status == 64);
   CHECK(contains(refused.err, "give moment:4"));
-  const auto released = ask({"export", "--at", "moment:4"});
+  const auto incomplete = ask({"export", "--at", "moment:4"});
+  CHECK(incomplete.status == 1);
+  CHECK_FALSE(contains(incomplete.out, R"({"end":)"));
+  const auto released = ask({"export", "--at", "moment:4", "--skip-damaged"});
   CHECK(released.status == 0);
   CHECK(contains(released.err, R"("abandoned" is left out)"));
   CHECK(ask({"export", "--key", "abandoned"}).status == 1);

@@ -674,8 +674,9 @@ void rebuild_from_archive(const shop_release& release) {
   check_orders_go_on(nodes, release);
   check_stored_handles(nodes, false);
 
+  // The orders that have gone on are not in this file, and `opera` may still have their answers.
   const auto undone =
-    state(nodes, "import", {stored.feed_file("undo.jsonl"), "--overwrite", "--restart"});
+    state(nodes, "import", {stored.feed_file("undo.jsonl"), "--overwrite", "--restart", "--force"});
   REQUIRE_MESSAGE(undone.status == 0, undone.err);
   CHECK(state(nodes, "get", {"opera", "--json"}).json()["schema"] == 2);
   CHECK(state(nodes, "get", {"sync"}).status == 1);

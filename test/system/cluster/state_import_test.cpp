@@ -73,8 +73,8 @@ struct import_cluster {
   const marked mark;
   const std::string voters = paxtor::tools::address_book{}.voters({"a"});
   const words variables{"PAXTOR_VOTERS=" + voters, "TMPDIR=" + files.file("")};
-  const std::unique_ptr<process> voter =
-    mark.launch({PAXTOR_PROGRAM, "node", "a", voters, files.file("a"), {"--first-start"}});
+  const std::unique_ptr<process> voter = mark.launch(
+    {PAXTOR_PROGRAM, "node", "a", voters, files.file("a"), {"--first-start", "--max-ttl", "60s"}});
 };
 
 constexpr const char* far_alarm =
@@ -118,6 +118,14 @@ std::string job_line(const std::string& key, const std::string& job) {
          + paxtor::to_hex(content.view()) + "\"}\n";
 }
 
+std::string message_line(const std::string& sender, const std::string& receiver) {
+  const auto content = paxtor::session::content_of_message(
+    {.receiver = '"' + receiver + '"', .spec = paxtor::blob{"spec"}, .queued_ms = 1000, .id = "m"});
+  return R"({"kind":"message","key":")" + sender + R"(","to":")" + receiver
+         + R"(","queued":"1970-01-01T00:00:01.000Z","answered":false,"bytes":")"
+         + paxtor::to_hex(content.view()) + "\"}\n";
+}
+
 /// The saved answer to a durable message.
 std::string answer_line(const std::string& key) {
   return R"({"kind":"part","key":")" + key + R"(","hex_name":"696e3a31","bytes":"93c401780000"})"
@@ -126,8 +134,9 @@ std::string answer_line(const std::string& key) {
 
 /// Hosts durable counters, and calls them.
 struct counter_host {
-  explicit counter_host(const import_cluster& cluster)
-      : node(cluster.mark.client("host", cluster.voters, {"--listen", "127.0.0.1:0"})) {}
+  explicit counter_host(const import_cluster& cluster, const std::string& ttl = usual_ttl)
+      : node(
+        cluster.mark.client("host", cluster.voters, {"--listen", "127.0.0.1:0", "--ttl", ttl})) {}
 
   int increment(const std::string& name = "k") {
     node->write_json({{"op", "increment"}, {"id", ++calls}, {"name", name}, {"durable", true}});
@@ -268,7 +277,7 @@ TEST_CASE("state import: an edited export overwrites a later change only with --
                   refused.err);
   }
   CHECK(cluster.state("alice")["value"] == 1);
-  CHECK(cluster.import(repaired, {"--force"}).status == 64);
+  CHECK(cluster.import(repaired, {"--force"}).status == 1);
   CHECK(cluster.import(repaired, {"--overwrite", "--force"}).json()["replaced"] == 2);
   CHECK(cluster.state("bob")["value"] == 2);
 
@@ -333,11 +342,11 @@ TEST_CASE("state import: --restart replaces a receiver that its sender tidies me
   until_interrupted([&](const import_cluster& cluster) {
     REQUIRE(cluster.import(bank_line("k", 1) + answer_line("k")).status == 0);
     const auto importer =
-      cluster.pause_import(text, {"--overwrite", "--restart", "--timeout", "60s"},
+      cluster.pause_import(text, {"--overwrite", "--force", "--restart", "--timeout", "60s"},
                            [&] { return !cluster.state("m0").is_null(); });
     if (!cluster.state("m2000").is_null())
       return false;
-    REQUIRE(cluster.import(bank_line("k", 1), {"--overwrite"}).status == 0);
+    REQUIRE(cluster.import(bank_line("k", 1), {"--overwrite", "--force"}).status == 0);
     importer->signal(SIGCONT);
     if (importer->wait(in_time) != 0) {
       // It may have lost its session while it stood still.
@@ -375,7 +384,7 @@ TEST_CASE("state import: it warns of what runs again or is lost, and the history
   const auto version = cluster.state("k")["version"].dump();
   const auto old = bank_line("k", 1, edited(far_alarm, "2999", "2001")) + job_line("k", "charge")
                    + job_line("k", "stays");
-  for (const auto& flags : {words{"--overwrite", "--dry-run"}, words{"--overwrite"}}) {
+  for (const auto& flags : {words{"--overwrite", "--dry-run"}, words{"--overwrite", "--force"}}) {
     const auto result = cluster.import(old, flags);
     INFO(result.err);
     CHECK(result.json()["warnings"].size() == 4);
@@ -392,12 +401,7 @@ TEST_CASE("state import: it warns of what runs again or is lost, and the history
 
 TEST_CASE("state import: a warning names the receiver that does not go back with its sender") {
   const import_cluster cluster;
-  const auto content = paxtor::session::content_of_message(
-    {.receiver = R"("bob")", .spec = paxtor::blob{"spec"}, .queued_ms = 1000, .id = "m"});
-  const auto alice = bank_line("alice", 70, far_alarm)
-                     + R"({"kind":"message","key":"alice","to":"bob","answered":false,)"
-                     + R"("queued":"1970-01-01T00:00:01.000Z","bytes":")"
-                     + paxtor::to_hex(content.view()) + "\"}\n";
+  const auto alice = bank_line("alice", 70, far_alarm) + message_line("alice", "bob");
   const auto bob = bank_line("bob", 0, R"(,"at":"2026-01-02T00:00:00.000Z")");
   const auto exported = [](const std::string& day, const std::string& lines,
                            const std::string& more = "") {
@@ -416,6 +420,109 @@ TEST_CASE("state import: a warning names the receiver that does not go back with
   CHECK(contains(cluster.must({"state", "export"}), R"(,"live":true)"));
   CHECK(contains(warnings(exported("01", alice + bob, R"(,"live":true)")), "another point"));
   CHECK(warnings(exported("03", alice + bob, R"(,"live":true)")) == "[]");
+}
+
+TEST_CASE("state import: it needs --force if a message could take effect twice, or never") {
+  const import_cluster cluster;
+  const auto check_needs_force = [&](const std::string& key, const std::string& text, words flags) {
+    const auto before = cluster.state(key);
+    const auto refused = cluster.import(text, flags);
+    CHECK(refused.status == 1);
+    CHECK_MESSAGE(contains(refused.err, "add --force. Nothing was imported"), refused.err);
+    flags.emplace_back("--dry-run");
+    const auto planned = cluster.import(text, flags);
+    CHECK(planned.status == 0);
+    CHECK(contains(planned.err, "would be refused"));
+    CHECK(cluster.state(key) == before);
+    flags.back() = "--force";
+    CHECK(cluster.import(text, flags).status == 0);
+    CHECK(cluster.state(key) != before);
+  };
+  const auto alice = bank_line("alice", 70, far_alarm) + message_line("alice", "bob");
+  SUBCASE("its receiver may have run it") {
+    REQUIRE(cluster.import(bank_line("bob", 30)).status == 0);
+    check_needs_force("alice", alice, {});
+  }
+  SUBCASE("its effect is undone without its sender") {
+    REQUIRE(cluster.import(bank_line("bob", 30) + answer_line("bob")).status == 0);
+    check_needs_force("bob", bank_line("bob", 0), {"--overwrite"});
+  }
+  SUBCASE("but not if both ends go back, or for jobs and alarms") {
+    REQUIRE(cluster.import(bank_line("bob", 30)).status == 0);
+    const auto due = bank_line("k", 1, edited(far_alarm, "2999", "2001")) + job_line("k", "ship");
+    const auto result = cluster.import(alice + bank_line("bob", 0) + due, {"--overwrite"});
+    REQUIRE_MESSAGE(result.status == 0, result.err);
+    CHECK(result.json()["warnings"].size() == 2);
+  }
+}
+
+TEST_CASE("state import: an interrupted one needs no --force to finish") {
+  const auto text = bank_line("alice", 70, far_alarm) + message_line("alice", "bob")
+                    + many_lines("") + bank_line("last", 1);
+  until_interrupted([&](const import_cluster& cluster) {
+    cluster.interrupt_import(text, [&] { return !cluster.state("alice").is_null(); });
+    if (!cluster.state("last").is_null())
+      return false;
+    REQUIRE(cluster.import(bank_line("bob", 30)).status == 0);
+    CHECK(eventually(in_time, [&] { return cluster.import(text).status == 0; }));
+    CHECK(cluster.is_released("alice"));
+    return true;
+  });
+}
+
+TEST_CASE("state export: it fails without the keys that an import hides") {
+  const auto text = bank_line("first", 1, far_alarm) + many_lines("") + bank_line("last", 1);
+  until_interrupted([&](const import_cluster& cluster) {
+    cluster.interrupt_import(text, [&] { return !cluster.state("first").is_null(); });
+    if (!cluster.state("last").is_null())
+      return false;
+    const auto backup = cluster.files.file("backup");
+    cluster.must({"snapshot", "save", backup});
+    for (auto args : {words{"f"}, words{"--key", "first"}, words{"f", "--from", backup}}) {
+      args.insert(args.begin(), {"state", "export"});
+      const auto refused = cluster.run(args);
+      CHECK(refused.status == 1);
+      CHECK_MESSAGE(contains(refused.err, "add --skip-damaged"), refused.err);
+      CHECK_FALSE(contains(refused.out, R"({"end":)"));
+      args.emplace_back("--skip-damaged");
+      CHECK(contains(cluster.must(args), R"({"end":)"));
+    }
+    cluster.must({"state", "export", "m1"});
+    return true;
+  });
+}
+
+TEST_CASE("state repair: it needs --force to drop the answer to a durable message") {
+  const import_cluster cluster;
+  REQUIRE(cluster.import(bank_line("k", 1) + answer_line("k")).status == 0);
+  const auto repair = [&](const std::string& flag) {
+    return cluster.run(
+      {"state", "repair", "k", "--filter-timeout=60s", flag, "--", "grep", "-v", "hex_name"});
+  };
+  const auto before = cluster.state("k");
+  CHECK(contains(repair("--json").err, "add --force. Nothing was changed"));
+  CHECK(cluster.state("k") == before);
+  CHECK(repair("--force").status == 0);
+  CHECK(cluster.state("k") != before);
+}
+
+TEST_CASE("state erase: it needs --force while an instance may still run a durable message") {
+  // The host that stands still must keep its session.
+  const import_cluster cluster;
+  counter_host host{cluster, "60s"};
+  REQUIRE(host.increment() == 1);
+  host.node->signal(SIGSTOP);
+  const auto refused = cluster.run({"state", "erase", "k", "--timeout", "4s"});
+  CHECK(refused.status == 77);
+  CHECK_MESSAGE(contains(refused.err, "use paxtor state erase --force"), refused.err);
+  host.node->signal(SIGCONT);
+  REQUIRE(host.increment() == 2);
+
+  host.node->signal(SIGSTOP);
+  CHECK(contains(cluster.run({"state", "erase", "k", "--timeout", "4s", "--force"}).err,
+                 "may run again"));
+  host.node->signal(SIGCONT);
+  CHECK(eventually(in_time, [&] { return cluster.state("k").is_null(); }));
 }
 
 TEST_CASE("state import: many warnings of one risk hide no other") {
@@ -558,7 +665,7 @@ TEST_CASE("state repair: the key goes on unchanged after a bad filter") {
   CHECK(cluster.run({"state", "repair", "other", "--", "cat"}).status == 1);
 }
 
-TEST_CASE("state repair: it refuses a rounded key of a row, and an import warns of one") {
+TEST_CASE("state repair: it refuses a rounded key of a row, and so does an import") {
   const import_cluster cluster;
   const std::string id = "1790000000000000001";
   const std::string even = "1790000000000000000";
@@ -579,6 +686,8 @@ TEST_CASE("state repair: it refuses a rounded key of a row, and an import warns 
   const auto exact = cluster.must({"state", "export"});
   const auto rounded = edited(exact, id, even);
   CHECK(warns(rounded));
+  CHECK(
+    contains(cluster.import(rounded, {"--overwrite"}).err, "add --force. Nothing was imported"));
   CHECK(repair(rounding, "--force").status == 0);
   CHECK_FALSE(warns(exact));
   // Without a state to compare with, only the first line tells.
@@ -593,7 +702,7 @@ TEST_CASE("state repair: while the filter runs") {
   const auto repair = paused_repair(cluster, R"(s/"value":1/"value":7/)");
   REQUIRE(is_held(cluster));
   const auto finish_after = [&](const std::string& text) {
-    REQUIRE(cluster.import(text, {"--overwrite"}).status == 0);
+    REQUIRE(cluster.import(text, {"--overwrite", "--force"}).status == 0);
     (void)cluster.files.write("go", "");
     return repair->wait(in_time);
   };

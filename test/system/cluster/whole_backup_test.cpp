@@ -46,9 +46,9 @@ struct saved_voter {
     must({"snapshot", "save", backup});
   }
 
-  void begin() {
-    voter = mark.launch(
-      {PAXTOR_PROGRAM, "node", "a", voters, directory, {"--first-start", "--state-cache", "1MiB"}});
+  void begin(words flags = {}) {
+    flags.insert(flags.end(), {"--first-start", "--state-cache", "1MiB"});
+    voter = mark.launch({PAXTOR_PROGRAM, "node", "a", voters, directory, flags});
     std::ignore = await_ready(*voter, "a", in_time);
   }
 
@@ -218,6 +218,7 @@ TEST_CASE("whole backup: a leader that has lost a row gives no backup and no exp
 
     cluster.begin();
     cluster.check_export_fails("");
+    cluster.check_export_fails(row == row_of_a_key ? "--lock k1" : "--key map");
     CHECK(cluster.run({"snapshot", "save", cluster.backup}).status != 0);
     CHECK((cluster.files.read("backup") == good));
     CHECK(cluster.shell("paxtor snapshot save - > piped").status != 0);
@@ -242,6 +243,37 @@ TEST_CASE("whole backup: changes during an export are no loss, and hide none") {
   CHECK(
     export_during(R"(echo '{"kind":"lock","key":"new","value":1}' | paxtor state import -)").status
     != 0);
+}
+
+TEST_CASE("whole backup: an export of a busy cluster finds a lost key without an operator") {
+  saved_voter cluster;
+  REQUIRE(cluster
+            .shell("paxtor certs authority --voters $PAXTOR_VOTERS && paxtor certs issue client "
+                   "jobs && paxtor certs issue operator alice")
+            .status
+          == 0);
+  bool has_lost_key = false;
+  SUBCASE("none is lost") {
+    cluster.voter->signal(SIGTERM);
+    REQUIRE(cluster.voter->wait(in_time));
+  }
+  SUBCASE("one is lost") {
+    cluster.lose_row(row_of_a_key);
+    has_lost_key = true;
+  }
+  cluster.begin({"--config", cluster.files.file("certs/a/paxtor.json")});
+  // The export has not reached the new key yet, so that makes up for the lost one in its count.
+  const auto result = cluster.shell(R"(
+    set -o pipefail
+    paxtor state export --config certs/jobs/paxtor.json | {
+      read -r
+      echo '{"kind":"lock","key":"new","value":1}' |
+        paxtor state import - --config certs/alice/paxtor.json
+      cat > out.jsonl
+    })");
+  INFO(result.err);
+  CHECK((result.status != 0) == has_lost_key);
+  CHECK(contains(cluster.files.read("out.jsonl"), R"({"end":)") != has_lost_key);
 }
 
 TEST_CASE("whole backup: it ends although its reader is slower than the writes") {

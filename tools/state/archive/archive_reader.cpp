@@ -108,6 +108,7 @@ void archive_reader::refuse_hidden_start(const std::string& row_key) {
                     + describe_moment(released, moments_.read(released).first_seen)
                     + " or a later one as --at or --since",
                   exit_usage};
+  has_left_out_hidden_ = true;
   complain("warning: " + name.text() + " is left out, because its import has not finished",
            exit_ok);
 }

@@ -40,6 +40,8 @@ public:
                                                      std::uint64_t moment, bool with_parts);
   /// The last state that the key had, without its parts. None: no moment has one.
   [[nodiscard]] std::optional<stored_state> last_state(archived_version version);
+  /// Whether `state_at` has returned none for a key that an import hides at every moment.
+  [[nodiscard]] bool has_left_out_hidden() const { return has_left_out_hidden_; }
 
 private:
   [[nodiscard]] bool is_hidden(const archived_version& version) const;
@@ -55,6 +57,7 @@ private:
   std::uint64_t pruned_upto_ = 0;
   bool has_checked_states_ = false;
   bool has_mentioned_import_ = false;
+  bool has_left_out_hidden_ = false;
 };
 
 } // namespace paxtor::tools

@@ -113,8 +113,6 @@ state_source::state_source(const std::string& path, bool skip_damaged,
     stored_ = registry_of_directory(path, skip_damaged ? make_store : cell_store_maker{}, progress);
     return;
   }
-  if (skip_damaged)
-    throw failure{"--skip-damaged needs a data directory, and " + path + " is none", exit_usage};
   stored_ = load_backup(path, progress, make_store).state;
 }
 
@@ -173,6 +171,15 @@ std::optional<stored_state> state_source::with_all_parts(stored_state first_page
     complain("warning: " + finding, 0);
   }
   return state;
+}
+
+void state_source::leave_out_hidden(const stored_state& state) {
+  has_left_out_hidden_ = true;
+  complain("warning: " + state.key + " is left out, because its import has not finished", exit_ok);
+}
+
+bool state_source::has_left_out_hidden() const {
+  return has_left_out_hidden_ || (archive_ && archive_->has_left_out_hidden());
 }
 
 failure state_source::damage(const std::string& finding) const {

@@ -46,6 +46,10 @@ public:
   void for_each_page(state_kind kind, list_options which, bool with_parts,
                      const std::function<bool(const std::vector<stored_state>&)>& take);
 
+  /// Warns of a state that an import hides. An archive leaves such states out by itself.
+  void leave_out_hidden(const stored_state& state);
+  [[nodiscard]] bool has_left_out_hidden() const;
+
   /// The error for state that is missing, with the way out for this kind of source.
   [[nodiscard]] failure damage(const std::string& finding) const;
 
@@ -62,6 +66,7 @@ private:
   /// Empty unless the source is a data directory.
   std::string directory_;
   bool skip_damaged_ = false;
+  bool has_left_out_hidden_ = false;
   /// Keeps nodes out of the data directory that is read.
   net::channel visit_;
   std::shared_ptr<archive_reader> archive_;

@@ -107,6 +107,7 @@ private:
   }
 
   void add(message_risk risk, const std::string& key, const message_end& other) {
+    risk.breaks_exactly_once = true;
     if (&other != &nameless_) {
       risk.text += ", because " + registry::brief(key)
                    + (other.from == source::missing ? " is missing from the file"

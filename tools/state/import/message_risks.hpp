@@ -58,6 +58,9 @@ struct message_risk {
   std::string text;
   /// Not empty: the risk ends if the file has this key from the same moment.
   std::string missing_key{};
+  /// The two ends would not fit together. False for a job, which may run twice anyway, and for a
+  /// message that is undone with its sender's change, or that an edit has removed.
+  bool breaks_exactly_once = false;
 };
 
 struct replacement {

@@ -200,8 +200,7 @@ void warn_of_rounding(change_preview& preview, const stored_state* before,
     find_rounded(before != nullptr ? export_line(*before) : "", export_line(after),
                  {.tool_rounds = tool_rounds, .searches_strings = false});
   if (rounded && rounded->is_likely)
-    preview.warn(after, "rounded",
-                 "a tool may have rounded " + rounded->text + ": " + rounding_advice);
+    preview.warn_of_rounding(after, rounded->text);
 }
 
 bool fits_one_save(const stored_state& state) {

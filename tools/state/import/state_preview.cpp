@@ -11,6 +11,7 @@
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
 #include "tools/state/difference.hpp"
+#include "tools/state/import/rounding.hpp"
 #include "tools/state/state_messages.hpp"
 
 namespace paxtor::tools {
@@ -51,8 +52,11 @@ void change_preview::add(const stored_state* before, const stored_state& after,
   replaces_singleton_ = replaces_singleton_ || before != nullptr;
   const stored_state none;
   const auto& replaced = before != nullptr ? *before : none;
-  for (const auto& [risk, message, text, missing_key] : message_risks(replaced, after, context))
-    warn(after, risk, message ? show_message(*message) + " " + text : text, missing_key);
+  for (const auto& found : message_risks(replaced, after, context)) {
+    breaks_exactly_once_ = breaks_exactly_once_ || found.breaks_exactly_once;
+    warn(after, found.risk, (found.message ? show_message(*found.message) + " " : "") + found.text,
+         found.missing_key);
+  }
   check_alarms(replaced, after);
 }
 
@@ -93,6 +97,21 @@ void change_preview::warn(const stored_state& state, const char* risk, const std
     {{"key", nlohmann::json::parse(state.key)}, {"risk", risk}, {"text", shortened(text)}});
   if (!missing_key.empty())
     warnings_.back()["missing_key"] = nlohmann::json::parse(missing_key);
+}
+
+void change_preview::warn_of_rounding(const stored_state& state, const std::string& number) {
+  has_rounded_number_ = true;
+  warn(state, "rounded", "a tool may have rounded " + number + ": " + rounding_advice);
+}
+
+std::string change_preview::objection(const std::string& advice_for_messages) const {
+  std::vector<std::string> reasons;
+  if (breaks_exactly_once_)
+    reasons.push_back("a durable message could take effect twice, or not at all: "
+                      + advice_for_messages);
+  if (has_rounded_number_)
+    reasons.emplace_back("a large integer looks rounded: edit the export again");
+  return reasons.empty() ? "" : join_text(reasons, "; and ") + ". To accept that, add --force";
 }
 
 void change_preview::print_warnings() const {

@@ -28,7 +28,10 @@ public:
   void add(const stored_state* before, const stored_state& after, const replacement& context);
   void warn(const stored_state& state, const char* risk, const std::string& text,
             const std::string& missing_key = {});
+  void warn_of_rounding(const stored_state& state, const std::string& number);
 
+  /// Why these changes need --force, and how to do without it. Empty: they do not need it.
+  [[nodiscard]] std::string objection(const std::string& advice_for_messages) const;
   [[nodiscard]] bool replaces_singleton() const { return replaces_singleton_; }
   /// On stderr: the messages, jobs and alarms that may run again, or lose their effect.
   void print_warnings() const;
@@ -43,6 +46,8 @@ private:
   wall_time now_;
   bool shows_differences_;
   bool replaces_singleton_ = false;
+  bool breaks_exactly_once_ = false;
+  bool has_rounded_number_ = false;
   nlohmann::json warnings_ = nlohmann::json::array();
   std::map<std::string, std::size_t> warnings_by_risk_;
   std::uint64_t more_warnings_ = 0;
