@@ -31,10 +31,11 @@ std::shared_ptr<registry::cell_store> restore_target::make_cell_store() {
 }
 
 void restore_target::seed(const paxos::write_snapshot& snapshot,
-                          const storage::byte_progress& progress) {
+                          const storage::byte_progress& progress, cluster_id predecessor) {
   const std::lock_guard guard{mutex_};
   lock_directory();
-  if (const auto created = storage::create_seeded_store(path_, voter_, snapshot, progress);
+  if (const auto created =
+        storage::create_seeded_store(path_, voter_, snapshot, progress, predecessor);
       !created.ok())
     throw failure{created.why, exit_unavailable};
   seeded_ = true;

@@ -28,7 +28,8 @@ public:
   [[nodiscard]] std::shared_ptr<registry::cell_store> make_cell_store();
   /// Writes the voter's store, which completes the restore. A signal waits for that. Throws a
   /// `failure`.
-  void seed(const paxos::write_snapshot& snapshot, const storage::byte_progress& progress);
+  void seed(const paxos::write_snapshot& snapshot, const storage::byte_progress& progress,
+            cluster_id predecessor = {});
 
 private:
   /// These two REQUIRE `mutex_`.
