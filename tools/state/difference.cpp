@@ -46,6 +46,8 @@ json message_as_json(const session::outgoing_message& message) {
   json fields{{"queued", time_as_json(message.queued_ms)}, {"status", "waiting"}};
   if (!message.is_waiting())
     fields["status"] = message.answered || message.answer ? "answered" : "withdrawn";
+  else if (message.is_refused)
+    fields["status"] = "refused";
   if (!message.types.empty())
     fields["types"] = message.types;
   if (!message.error.empty())

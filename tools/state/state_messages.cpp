@@ -43,7 +43,11 @@ std::vector<listed_message> messages_in(const stored_state& state) {
   const session::row_table rows{registry::cell_of(state).parts};
   std::vector<listed_message> found;
   std::map<std::string, std::string> error_by_receiver;
-  bool is_oldest = true;
+  // The text of a sender with refused messages may be about those.
+  bool is_oldest = std::ranges::none_of(rows.all(), [&rows](const auto& row) {
+    const auto message = session::read_message(rows, row.first);
+    return message && message->is_refused;
+  });
   for (const auto& [name, row] : rows.all()) {
     auto message = session::read_message(rows, name);
     if (!message)
@@ -58,6 +62,13 @@ std::vector<listed_message> messages_in(const stored_state& state) {
     if (registry::singleton_spec spec; registry::decode(listed.message.spec.view(), spec)) {
       listed.receiver_type = spec.type;
       listed.receiver_labels = spec.labels;
+    }
+    // It is in no lane, and nothing is tried for it.
+    if (listed.message.is_refused) {
+      found.push_back(std::move(listed));
+      continue;
+    }
+    if (!listed.receiver_type.empty()) {
       auto& earlier = error_by_receiver[listed.message.receiver];
       // A lane tries its oldest message, so a later one's error is out of date.
       if (earlier.empty())
@@ -231,7 +242,8 @@ caf::expected<std::size_t> message_source::save_order(listed_sender& sender,
     return std::size_t{0};
   const auto now_ms = static_cast<std::uint64_t>(now().time_since_epoch().count());
   command.extension->wake_ms = registry::wake_time(command.extension->wake_ms, now_ms);
-  if (order.action == session::message_order::kind::erase && found == sender.messages.size())
+  if (found == sender.messages.size()
+      && std::ranges::all_of(command.parts, [](const auto& part) { return part.second.empty(); }))
     command.extension->stuck.clear();
   const auto request = detail::make_call(registry::command{std::move(command)}, patience_);
   const auto answer = await<save_report>(node_->system(), patience_ + std::chrono::seconds{1},

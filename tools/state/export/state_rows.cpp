@@ -105,11 +105,14 @@ json describe_message(const session::outgoing_message& message) {
 std::pair<std::string, std::string> read_message_line(const stored_state& state, const json& line) {
   require_fields(line, {"bytes"}, {"to", "job", "queued", "answered"});
   const blob content{hex_field("bytes", line["bytes"])};
-  session::outgoing_message message;
-  if (!paxtor::decode(content.view(), message))
+  const auto message = session::message_in(content.view());
+  if (!message)
     refuse_line("these \"bytes\" are no message");
   auto unchanged = line;
-  unchanged.update(describe_message(message));
+  unchanged.update(describe_message(*message));
+  // The program of 0.9.0 cannot name the receiver of a refused message.
+  if (!line.contains("to"))
+    unchanged.erase("to");
   if (unchanged != line)
     refuse_line("a message cannot be edited: keep its line as it was, or remove it");
   return {session::name_of_message(state.parts.size()), part_of_row(content)};
