@@ -257,7 +257,7 @@ int run_snapshot_restore(const snapshot_file_args& args) {
   if (!image)
     return complain(args.file + " cannot be made the state of a new cluster", exit_failure);
   target.seed({file.header.upto, file.header.last, {}, *image},
-              report_as(progress, "writing the store"));
+              report_as(progress, "writing the store"), file.header.cluster);
   if (args.json) {
     auto report = snapshot_json(args.file, file, counts);
     report["data_dir"] = args.data_dir;
