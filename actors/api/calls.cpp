@@ -255,8 +255,9 @@ call lift_quarantine_call(const key& name, const ask_options& options) {
 }
 
 call rebalance_call(const rebalance_options& options) {
-  return make_call(registry::command{registry::rebalance{{}, options.max_moving, options.after}},
-                   options.deadline);
+  return make_call(
+    registry::command{registry::rebalance{{}, options.max_moving, options.after, true}},
+    options.deadline);
 }
 
 } // namespace paxtor::detail

@@ -468,12 +468,14 @@ struct rebalance {
   std::uint64_t max_moving = 1;
   /// The canonical text of the last name that the step before has looked at; empty: a new pass.
   std::string after;
+  /// From `spared_plain_level` on, it moves and counts only types that `allows_rebalance`.
+  bool spares_plain = false;
 
   [[nodiscard]] static bool repeatable() { return true; }
   [[nodiscard]] static std::uint64_t level() { return 1; }
   [[nodiscard]] static bool needs_operator() { return true; }
   [[nodiscard]] static std::string summary() { return "rebalance the singletons"; }
-  void fields(auto& archive) { archive(from, max_moving, after); }
+  void fields(auto& archive) { archive(from, max_moving, after, unless_default{spares_plain}); }
 };
 
 /// Changes the cell of a key, wholly or not at all. The writer must own the key where the command

@@ -50,6 +50,7 @@ struct fleet : cluster_world {
   std::set<std::string> unreachable;
 
   fleet() : cluster_world(0) {}
+  explicit fleet(std::uint64_t level) : cluster_world(0, false, level) {}
 
   void add(const std::string& name, host_setup setup = {}) {
     setup.types.push_back(schema_tag("job", setup.schema));
@@ -83,12 +84,12 @@ struct fleet : cluster_world {
     return result;
   }
 
-  /// As `paxtor rebalance`. Returns the number of moves.
-  std::uint64_t rebalance_all() {
+  /// As `paxtor rebalance`, by default with `--force`. Returns the number of moves.
+  std::uint64_t rebalance_all(bool spares_plain = false) {
     std::uint64_t moves = 0;
     rebalance_report step;
     while (!step.pass_complete) {
-      step = answered<rebalance_report>(rebalance{from(caller), 10, step.next});
+      step = answered<rebalance_report>(rebalance{from(caller), 10, step.next, spares_plain});
       moves += step.begun;
       settle();
     }

@@ -226,6 +226,26 @@ TEST_CASE_FIXTURE(fleet, "R22: plain singletons stay, and do not push all others
   CHECK(warns("plain types"));
 }
 
+TEST_CASE_FIXTURE(fleet, "R22: an operator's rebalance leaves plain singletons alone") {
+  add("h1");
+  start("plain", 40, task());
+  start("k", 12);
+  host_setup allowing;
+  allowing.types.push_back(std::string{"task"}.append(rebalance_tag_suffix));
+  add("h2", allowing);
+  CHECK(rebalance_all(true) == 6);
+  CHECK(spread("plain") == loads{{"h1", 40}});
+  CHECK(spread("k") == loads{{"h1", 6}, {"h2", 6}});
+}
+
+TEST_CASE("R22: below level 7, a rebalance moves plain singletons, as the voters of 0.9.0 do") {
+  fleet w{spared_plain_level - 1};
+  w.add("h1");
+  w.start("plain", 40, task());
+  w.add("h2");
+  CHECK(w.rebalance_all(true) == 20);
+}
+
 TEST_CASE_FIXTURE(fleet, "R22: a plain singleton moves only to a host that allows that too") {
   host_setup allowing;
   allowing.types.push_back(std::string{"task"}.append(rebalance_tag_suffix));

@@ -9,8 +9,7 @@
 
 #include <CLI/CLI.hpp>
 
-#include <paxtor/admin.hpp>
-
+#include "actors/client/call.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/query.hpp"
 #include "tools/cli/text.hpp"
@@ -23,6 +22,7 @@ namespace {
 struct rebalance_args : query_args {
   std::uint64_t rate = 50;
   std::uint64_t max_moving = 10;
+  bool force = false;
 };
 
 void print_hosts(const rebalance_report& report) {
@@ -46,6 +46,9 @@ int finish_rebalance(const rebalance_args& args, rebalance_report report, std::u
     std::cout << "Moved " << moved << (moved == 1 ? " singleton.\n" : " singletons.\n");
   }
   flush_output();
+  if (moved == 0 && !args.force && !args.given.json)
+    mention("plain singletons stay, because a move resets them: give their type the option "
+            "rebalance, or add --force");
   return exit_ok;
 }
 
@@ -53,7 +56,7 @@ int run_rebalance(const rebalance_args& args, std::chrono::milliseconds patience
   using std::chrono::steady_clock;
   using namespace std::chrono_literals;
   const auto node = join_for_command(args.given, "rebalance");
-  rebalance_options step{.max_moving = std::min(args.max_moving, args.rate), .deadline = patience};
+  registry::rebalance step{{}, std::min(args.max_moving, args.rate), {}, !args.force};
   std::optional<std::uint64_t> failed_before;
   std::uint64_t moved = 0;
   // A pass that found everything at rest and moved nothing is the last.
@@ -63,7 +66,8 @@ int run_rebalance(const rebalance_args& args, std::chrono::milliseconds patience
   while (true) {
     const auto report =
       ask_cluster<rebalance_report>(*node, patience, [&](caf::event_based_actor* self) {
-        return admin{node->api()}.rebalance(self, step);
+        return detail::call_sender::send(node->api(), self,
+                                         detail::make_call(registry::command{step}, patience));
       });
     if (failed_before && report.failed > *failed_before)
       return complain("the rebalance has stopped, because " + printable(report.last_failure.name)
@@ -107,14 +111,16 @@ void add_rebalance_command(CLI::App& app, command_line& line) {
     ->check(CLI::Range(1, 500))
     ->type_name("N")
     ->capture_default_str();
+  sub->add_flag("--force", args->force, "also move plain singletons, which lose their memory");
   add_query_flags(*sub, *args);
   sub->footer(
     R"(Moves singletons until each host has its share, which follows its capacity: equal hosts
 that could run the same singletons differ by at most one. It also moves them off voters
 where another node can host them. Each move is as in a drain, so no message is lost. The
 first move that fails stops the command with status 1. --timeout limits the time without
-progress. You can interrupt the command at any time. With the voters' option
---rebalance-after, the cluster rebalances by itself.
+progress. You can interrupt the command at any time. A plain singleton stays, unless its
+type has the option rebalance, or the cluster is below feature level 7. With the voters'
+option --rebalance-after, the cluster rebalances by itself.
 
 Example, after a rolling restart:
   paxtor rebalance --rate 20)");

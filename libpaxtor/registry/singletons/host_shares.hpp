@@ -19,7 +19,10 @@ enum class imbalance : std::uint8_t {
   gross,   ///< by half, and by more than the hash would cause by chance
 };
 
-/// The defaults are those of an operator's rebalance.
+/// R22: from this level on, an operator's rebalance can leave plain singletons alone.
+inline constexpr std::uint64_t spared_plain_level = 7;
+
+/// An operator's rebalance sets at most `only_rebalanced_types`.
 struct share_options {
   imbalance least = imbalance::any;
   /// Counts only `session::rebalanced_load`. Otherwise the few singletons that may move would all
@@ -37,7 +40,7 @@ struct share_options {
 
 /// The loads of the hosts, as they will be when all moves are over. It lives for one step of a
 /// rebalance. A singleton's *peers* are the hosts that could run it, and they divide the sum of
-/// their loads by their weights. All voters apply an operator's rebalance, so with the default
+/// their loads by their weights. All voters apply an operator's rebalance, so with its
 /// options a released rule never changes.
 class host_shares {
 public:

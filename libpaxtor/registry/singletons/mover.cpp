@@ -201,7 +201,9 @@ rebalance_report mover::balance(const registry::rebalance& order) const {
 rebalance_report mover::rebalance(index at, const registry::rebalance& order, std::uint64_t most,
                                   effect_list& out) {
   const auto moving = moves_under_way(sessions_);
-  host_shares shares{sessions_};
+  // A voter of 0.9.0 skips this field, and all voters must reach the same state.
+  const bool spares_plain = order.spares_plain && sessions_.level() >= spared_plain_level;
+  host_shares shares{sessions_, {.only_rebalanced_types = spares_plain}};
   std::uint64_t begun = 0;
   auto last = order.after;
   if (last.empty())
@@ -212,7 +214,8 @@ rebalance_report mover::rebalance(index at, const registry::rebalance& order, st
     const auto& [name, record] = **next;
     last = name.text();
     const auto* host = names_.host_of(record);
-    if (!names_.can_be_told(record) || host->drained)
+    if (!names_.can_be_told(record) || host->drained
+        || (spares_plain && !allows_rebalance(*host, record.spec.type)))
       continue;
     const auto needs = names_.needs_of(*next);
     const auto* target =

@@ -25,7 +25,7 @@ std::string describe_decline(const failed_move& last) {
   return "node " + last.node + " has declined to move " + last.name + ": " + last.error;
 }
 
-/// `paxtor rebalance` may move any singleton, and a plain one would lose its memory.
+/// A plain singleton would lose its memory. Below level 7, `paxtor rebalance` moves it anyway.
 bool has_singleton_that_must_stay(const registry::sessions& hosts) {
   return std::ranges::any_of(hosts.all(), [](const auto& entry) {
     const auto& host = entry.second;
@@ -151,8 +151,8 @@ void balancer::warn_of_hosts(time_point now, const registry::balance_view& view)
   host_warnings_.resize(std::min(host_warnings_.size(), max_host_warnings));
 }
 
-// It looks for a singleton that `paxtor rebalance` would move. So hosts that differ for a good
-// reason, such as their types or labels, cause no warning.
+// It looks for a singleton that `paxtor rebalance --force` would move. So hosts that differ for a
+// good reason, such as their types or labels, cause no warning.
 void balancer::survey(time_point now, const registry::balance_view& view) {
   if (offers_.take_success())
     uneven_since_.reset(); // Nobody needs to act while it makes progress.

@@ -139,7 +139,7 @@ TEST_CASE("supervision: a bad deploy halts the drain, and no singleton vanishes"
   CHECK(cluster.singletons_by_node()["risky-new"] == 6);
   CHECK(cluster.order({"move", "n0", "risky-bad"}).status == 1);
   CHECK(cluster.singleton("n0")["node"] == "risky-new");
-  CHECK(cluster.run("rebalance", {}).status == 1);
+  CHECK(cluster.run("rebalance", {"--force"}).status == 1);
 }
 
 TEST_CASE("supervision: a strict drain fails if a start has failed, even if all have moved") {
@@ -202,7 +202,9 @@ TEST_CASE("supervision: an operator rebalances, and restarts, moves and stops a 
   cluster.start_singletons(9, "counter");
   cluster.add_host("h2");
   cluster.add_host("h3");
-  const auto evened = cluster.run("rebalance", {"--max-moving", "2", "--json"});
+  CHECK(contains(cluster.run("rebalance", {}).err, "plain singletons stay"));
+  CHECK(cluster.singletons_by_node()["h1"] == 9);
+  const auto evened = cluster.run("rebalance", {"--force", "--max-moving", "2", "--json"});
   CHECK(evened.status == 0);
   CHECK(evened.json()["begun"] == 6);
   CHECK(cluster.singletons_by_node()
