@@ -7,7 +7,6 @@
 #include "actors/config/option_table.hpp"
 #include "actors/node/self_drain.hpp"
 #include "libpaxtor/base/check.hpp"
-#include "net/caf/bytes/named_types.hpp"
 #include "net/telemetry/log.hpp"
 
 namespace paxtor::actors {
@@ -84,7 +83,6 @@ caf::expected<std::shared_ptr<node>> module::join(const plan& what) {
     node_->stop();
   node_.reset();
   open_log_as(what.options);
-  net::warn_of_unlisted_fields();
   http_.reset();
   auto all = what;
   if (what.http || what.health) {

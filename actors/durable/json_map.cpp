@@ -83,6 +83,11 @@ bool json_map::contains(const json& key) const {
 
 void json_map::put(const json& key, const void* value) const {
   const auto format = format_of_rows(*core_, name_, type_);
+  const auto refuse = [this](const std::string& why) {
+    require({"a row of the map '" + name_ + "' cannot be saved: " + why});
+  };
+  if (const auto why = format.check_enums(type_.check, value); !why.empty())
+    refuse(why);
   auto bytes = format.encode_directly(value, false);
   // What `to_json` throws comes before all other errors.
   auto tree = bytes ? json{} : type_.to_json(value);
@@ -93,10 +98,9 @@ void json_map::put(const json& key, const void* value) const {
   if (!bytes || !unknown.empty()) {
     if (bytes)
       tree = type_.to_json(value);
-    unknown.add_to(tree);
-    auto encoded = format.encode(std::move(tree));
+    auto encoded = format.encode(std::move(tree), unknown);
     if (!encoded)
-      require({"a row of the map '" + name_ + "' cannot be saved: " + encoded.why()});
+      refuse(encoded.why());
     bytes = encoded.take();
   }
   require(core_->edit_rows().put(name, *bytes, format.write_schema));

@@ -1,13 +1,35 @@
 #include "actors/durable/value_format.hpp"
 
 #include <cmath>
+#include <optional>
 #include <stdexcept>
 #include <utility>
 
 #include "actors/common/mistakes.hpp"
 #include "libpaxtor/base/cbor.hpp"
+#include "libpaxtor/base/json_order.hpp"
 
 namespace paxtor::actors {
+
+namespace {
+
+constexpr auto conversion_advice = "; correct its to_json and from_json, or choose another type";
+
+/// The path of a part that differs. Two NaNs are equal.
+std::optional<std::string> changed_part(const nlohmann::json& before, const nlohmann::json& after) {
+  const auto is_nan = [](const nlohmann::json& value) {
+    return value.is_number_float() && std::isnan(value.get<double>());
+  };
+  for (const auto& change : nlohmann::json::diff(after, before)) {
+    auto path = change.at("path").get<std::string>();
+    if (change.at("op") != "replace" || !is_nan(change.at("value"))
+        || !is_nan(after.at(nlohmann::json::json_pointer{path})))
+      return path;
+  }
+  return std::nullopt;
+}
+
+} // namespace
 
 void value_format::upgrade(nlohmann::json& value, std::uint64_t from) const {
   if (map == nullptr && options.upgrade)
@@ -71,6 +93,20 @@ session::unknown_data value_format::find_unknown(const nlohmann::json& decoded,
   return unknown.take();
 }
 
+result<blob> value_format::encode(nlohmann::json value, session::unknown_data& unknown) const {
+  const bool is_saved_as_written = unknown.empty() && write_schema >= options.schema;
+  auto encoded = is_saved_as_written ? encode_cbor(std::exchange(value, {})) : encode_cbor(value);
+  if (!encoded)
+    return problem{encoded.why()};
+  blob bytes{encoded.take()};
+  if (const auto why = verifies ? compare_with_loaded(bytes) : ""; !why.empty())
+    return problem{"it could not be read back: " + why};
+  if (is_saved_as_written)
+    return bytes;
+  unknown.add_to(value);
+  return encode(std::move(value));
+}
+
 result<blob> value_format::encode(nlohmann::json value) const {
   if (auto why = write_schema < options.schema ? downgrade(value) : ""; !why.empty())
     return problem{std::move(why)};
@@ -83,6 +119,16 @@ result<blob> value_format::encode(nlohmann::json value) const {
   return bytes;
 }
 
+std::string value_format::check_enums(detail::enum_check check, const void* value) const {
+  try {
+    if (verifies && check != nullptr)
+      check(value);
+    return {};
+  } catch (...) {
+    return "it could not be read back: " + text_of_exception();
+  }
+}
+
 std::string value_format::downgrade(nlohmann::json& value) const {
   const auto schema = "schema " + std::to_string(write_schema);
   try {
@@ -93,13 +139,9 @@ std::string value_format::downgrade(nlohmann::json& value) const {
       options.downgrade_row(*map, value, write_schema);
     auto restored = value;
     upgrade(restored, write_schema);
-    for (const auto& change : nlohmann::json::diff(round_trip(restored), before)) {
-      // NaN differs from itself.
-      const auto lost = change.value("value", nlohmann::json{});
-      if (!lost.is_number_float() || !std::isnan(lost.get<double>()))
-        return "its part " + change.at("path").get<std::string>() + " would be lost in " + schema
-               + ": correct `downgrade`, or remove `write_schema` before you use what is new";
-    }
+    if (const auto part = changed_part(before, round_trip(restored)))
+      return "its part " + *part + " would be lost in " + schema
+             + ": correct `downgrade`, or remove `write_schema` before you use what is new";
   } catch (...) {
     return "it cannot be converted to " + schema + " and back: " + text_of_exception();
   }
@@ -112,7 +154,23 @@ std::string value_format::read_back(const blob& bytes) const {
     (void)find_unknown(value, round_trip(value), write_schema);
     return {};
   } catch (...) {
-    return text_of_exception() + "; correct its to_json and from_json, or choose another type";
+    return text_of_exception() + conversion_advice;
+  }
+}
+
+std::string value_format::compare_with_loaded(const blob& bytes) const {
+  try {
+    auto saved = decode(bytes, options.schema);
+    auto loaded = round_trip(saved);
+    if (saved == loaded)
+      return {};
+    // An unordered container changes its order each time that it is read.
+    sort_arrays(saved);
+    sort_arrays(loaded);
+    const auto part = changed_part(saved, loaded);
+    return part ? "its part '" + *part + "' would load as another value" + conversion_advice : "";
+  } catch (...) {
+    return text_of_exception() + conversion_advice;
   }
 }
 

@@ -12,6 +12,7 @@
 #include <nlohmann/json.hpp>
 
 #include <paxtor/detail/field_cbor.hpp>
+#include <paxtor/detail/field_enums.hpp>
 #include <paxtor/durable.hpp>
 
 #include "libpaxtor/base/blob.hpp"
@@ -45,15 +46,22 @@ struct value_format {
   [[nodiscard]] session::unknown_data find_unknown(const nlohmann::json& decoded,
                                                    const nlohmann::json& known,
                                                    std::uint64_t saved_schema) const;
+  /// Adds `unknown` to the value.
   /// ERRORS: it is too deep, or the next instance could not read the same value back.
+  [[nodiscard]] result<blob> encode(nlohmann::json value, session::unknown_data& unknown) const;
   [[nodiscard]] result<blob> encode(nlohmann::json value) const;
+
+  /// Returns why `value` would load as another one although its JSON does not, or an empty text.
+  [[nodiscard]] std::string check_enums(detail::enum_check check, const void* value) const;
 
 private:
   void upgrade(nlohmann::json& value, std::uint64_t from) const;
-  /// Both return why they cannot, or an empty text.
+  /// These return why they cannot, or an empty text.
   [[nodiscard]] std::string downgrade(nlohmann::json& value) const;
   /// Takes the steps of a start.
   [[nodiscard]] std::string read_back(const blob& bytes) const;
+  /// `bytes` are as the type has written them.
+  [[nodiscard]] std::string compare_with_loaded(const blob& bytes) const;
 };
 
 } // namespace paxtor::actors

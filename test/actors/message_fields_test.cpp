@@ -6,8 +6,6 @@
 #include <vector>
 
 #include "libpaxtor/base/cbor.hpp"
-#include "test/actors/folder.hpp"
-#include "test/actors/logged_by.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace message_fields_test {
@@ -23,6 +21,10 @@ struct letters {
 struct forgetful {
   nlohmann::json listed;
   std::optional<int> forgotten;
+};
+
+struct heir : forgetful {
+  int own = 0;
 };
 
 struct cached {
@@ -41,42 +43,14 @@ PAXTOR_MESSAGE(message_fields_test::letters, pair, list, mark)
 PAXTOR_MESSAGE(message_fields_test::marked, listed)
 PAXTOR_PARTIAL_MESSAGE(message_fields_test::cached)
 
-// Its test registers it, so that the nodes of other tests do not warn.
-template <>
-inline bool paxtor::detail::register_named<message_fields_test::forgetful>() {
-  return false;
-}
-PAXTOR_MESSAGE(message_fields_test::forgetful, listed)
-
 namespace message_fields_test {
 
-using namespace test;
 namespace detail = paxtor::detail;
 
-TEST_CASE("message fields: join names a struct with an unlisted field, and no other") {
-  detail::named_type type{};
-  type.name = detail::named_fields<forgetful>::name;
-  type.has_unlisted_field = detail::has_unlisted_field<forgetful>();
-#if CAF_VERSION_MAJOR < 1
-  type.info = &typeid(forgetful);
-  type.make = &caf::make_type_erased_value<forgetful>;
-#endif
-  detail::add_named_type(type);
-  const auto log_of_join = [](const char* level) {
-    const folder data;
-    node alone{false};
-    paxtor::node_options options{.guardian = false, .alone = true};
-    options.log_level = level;
-    options.data_dir = data.path;
-    return logged_by([&] { REQUIRE(paxtor::join(*alone.sys, options)); });
-  };
-  CHECK(log_of_join("error").find("forgetful") == std::string::npos);
-  const auto log = log_of_join("warn");
-  CAPTURE(log);
-  CHECK(log.find("inodes") == std::string::npos);
-  CHECK(log.find("message_fields_test::forgetful") != std::string::npos);
-  CHECK(log.find("message_fields_test::") == log.rfind("message_fields_test::"));
-}
+// PAXTOR_MESSAGE has to list so many fields. test/docs/mistakes.cpp.txt has the error.
+static_assert(detail::least_fields<forgetful>() == 2);
+static_assert(detail::least_fields<heir>() == 3);
+static_assert(detail::least_fields<marked>() == 1);
 
 TEST_CASE("message fields: a char is read with either sign") {
   letters read;

@@ -18,6 +18,7 @@
 #include <nlohmann/json.hpp>
 
 #include <paxtor/detail/field_cbor.hpp>
+#include <paxtor/detail/field_enums.hpp>
 #include <paxtor/detail/json_abi.hpp>
 #include <paxtor/errc.hpp>
 #include <paxtor/message.hpp>
@@ -75,6 +76,7 @@ struct row_type {
   /// Null if the values need a JSON tree. Otherwise `take` reads a row.
   const direct_codec* direct;
   cbor_taker take;
+  enum_check check;
 };
 
 template <class Value>
@@ -95,7 +97,9 @@ struct row_conversions {
     if constexpr (is_direct<Value>())
       take_from_cbor<Value>(in, &as_row(row).emplace());
   }
-  static row_type all() { return {to_json, from_json, round_trip, direct_codec_of<Value>(), take}; }
+  static row_type all() {
+    return {to_json, from_json, round_trip, direct_codec_of<Value>(), take, enum_check_of<Value>()};
+  }
 };
 
 /// A `durable_map` without its types.

@@ -24,10 +24,11 @@
 /// clock, or a std::optional of one. Durations and times are counts in their own unit: milliseconds
 /// since 1970 for a paxtor::wall_time, and nanoseconds for a caf::timestamp or a caf::timespan.
 ///
-/// A field that is not listed is neither sent nor saved, and `join` warns of that.
+/// A field that is not listed would be neither sent nor saved, so that does not compile. C++ cannot
+/// count the fields of a class with a constructor or private members.
 #define PAXTOR_MESSAGE(type, ...) PAXTOR_NAMED_FIELDS(type, #type, true __VA_OPT__(, ) __VA_ARGS__)
 
-/// The same without that warning, for a struct that leaves out a field on purpose, such as a cache.
+/// The same for a struct that leaves out a field on purpose, such as a cache.
 #define PAXTOR_PARTIAL_MESSAGE(type, ...)                                                          \
   PAXTOR_NAMED_FIELDS(type, #type, false __VA_OPT__(, ) __VA_ARGS__)
 
@@ -42,11 +43,9 @@ struct paxtor_global_scope;
   template <>                                                                                      \
   struct paxtor::detail::named_fields<::type> {                                                    \
     static constexpr std::string_view name = type_text;                                            \
-    template <class PaxtorStruct>                                                                  \
-    static constexpr bool takes_more_values() {                                                    \
-      return wants_all && requires {                                                               \
-        PaxtorStruct{__VA_OPT__(NLOHMANN_JSON_PASTE(PAXTOR_EMPTY_FIELD, __VA_ARGS__)){}};          \
-      };                                                                                           \
+    template <class PaxtorStruct, class PaxtorFinder>                                              \
+    static constexpr bool has_field() {                                                            \
+      return false __VA_OPT__(NLOHMANN_JSON_PASTE(PAXTOR_FIND_FIELD, __VA_ARGS__));                \
     }                                                                                              \
     static constexpr std::size_t count =                                                           \
       0 __VA_OPT__(NLOHMANN_JSON_PASTE(PAXTOR_COUNT_FIELD, __VA_ARGS__));                          \
@@ -54,6 +53,9 @@ struct paxtor_global_scope;
       __VA_OPT__(NLOHMANN_JSON_PASTE(PAXTOR_VISIT_FIELD, __VA_ARGS__))                             \
     }                                                                                              \
   };                                                                                               \
+  static_assert(!paxtor::detail::has_unlisted_field<::type, wants_all>(),                          \
+                type_text " has a field that would be neither sent nor saved: list it, or write "  \
+                          "PAXTOR_PARTIAL_MESSAGE if you mean that");                              \
   template <>                                                                                      \
   struct nlohmann::adl_serializer<::type> : paxtor::detail::named_json<::type> {};                 \
   template <>                                                                                      \
@@ -61,6 +63,6 @@ struct paxtor_global_scope;
     paxtor::detail::register_named<::type>();
 
 #define PAXTOR_COUNT_FIELD(field) +1
-#define PAXTOR_EMPTY_FIELD(field) {},
+#define PAXTOR_FIND_FIELD(field) || PaxtorFinder::template finds<decltype(PaxtorStruct::field)>()
 #define PAXTOR_VISIT_FIELD(field) visit(#field, value.field);
 // NOLINTEND(bugprone-macro-parentheses)

@@ -46,7 +46,21 @@ void require_same(const nlohmann::json& sent, const void* value, json_writer wri
                              + to_plain_json(sent).dump(-1, ' ', true).substr(0, 100)};
 }
 
-caf::error pack_fields(const void* value, cbor_putter put, json_writer write, std::string& bytes) {
+void refuse_enum(std::int64_t value, const nlohmann::json& written, std::int64_t read) {
+  throw std::runtime_error{"the value " + std::to_string(value) + " of an enum is written as "
+                           + to_plain_json(written).dump(-1, ' ', true).substr(0, 100)
+                           + ", which is read as " + std::to_string(read)
+                           + ": give it a name of its own in NLOHMANN_JSON_SERIALIZE_ENUM"};
+}
+
+caf::error pack_fields(const void* value, cbor_putter put, json_writer write, std::string& bytes,
+                       enum_check check) {
+  try {
+    if (check != nullptr)
+      check(value);
+  } catch (const std::exception& error) {
+    return make_error(errc::invalid, error.what());
+  }
   if (auto direct = cbor_writer::write(put, value)) {
     bytes = std::move(direct->bytes);
     return {};

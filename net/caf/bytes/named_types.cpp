@@ -1,5 +1,6 @@
 #include "net/caf/bytes/named_types.hpp"
 
+#include <map>
 #include <mutex>
 #include <utility>
 #include <vector>
@@ -9,8 +10,6 @@
 #include <caf/binary_deserializer.hpp>
 
 #include <paxtor/detail/named_fields.hpp>
-
-#include "net/telemetry/log.hpp"
 
 namespace paxtor::net {
 
@@ -29,6 +28,17 @@ public:
   void add(const detail::named_type& type) {
     const std::lock_guard guard{mutex_};
     types_.push_back(type);
+#if CAF_VERSION_MAJOR < 1
+    shapes_.emplace(type.info->name(), type.shape);
+#else
+    shapes_.emplace(type.name, type.shape);
+#endif
+  }
+
+  [[nodiscard]] detail::shape_getter find_shape(std::string_view name) {
+    const std::lock_guard guard{mutex_};
+    const auto found = shapes_.find(name);
+    return found != shapes_.end() ? found->second : nullptr;
   }
 
   [[nodiscard]] std::vector<detail::named_type> all() {
@@ -39,17 +49,21 @@ public:
 private:
   std::mutex mutex_;
   std::vector<detail::named_type> types_;
+  /// By the name that a message has for the type of an element.
+  std::map<std::string_view, detail::shape_getter> shapes_;
 };
 
 } // namespace
 
-void warn_of_unlisted_fields() {
-  for (const auto& type : named_type_list::instance().all())
-    if (type.has_unlisted_field)
-      log(level::warn,
-          "PAXTOR_MESSAGE does not list all fields of a struct, and the others are neither sent "
-          "nor saved: list them, or write PAXTOR_PARTIAL_MESSAGE if you mean that",
-          {{"struct", type.name}});
+const detail::field_shape* shape_of_element(const content& message, std::size_t index) {
+#if CAF_VERSION_MAJOR < 1
+  const auto* info = message.type(index).second;
+  const std::string_view name = info != nullptr ? info->name() : "";
+#else
+  const auto name = caf::query_type_name(message.type_at(index));
+#endif
+  const auto shape = named_type_list::instance().find_shape(name);
+  return shape != nullptr ? &shape() : nullptr;
 }
 
 void set_release(caf::actor_system_config& cfg, const std::string& name_space) {

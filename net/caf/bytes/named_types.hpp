@@ -14,10 +14,15 @@
 
 #include "net/caf/runtime/types.hpp"
 
+namespace paxtor::detail {
+struct field_shape;
+} // namespace paxtor::detail
+
 namespace paxtor::net {
 
-/// Logs each struct that has more fields than its PAXTOR_MESSAGE lists.
-void warn_of_unlisted_fields();
+/// Null unless the element is a PAXTOR_MESSAGE.
+[[nodiscard]] const detail::field_shape* shape_of_element(const content& message,
+                                                          std::size_t index);
 
 void set_release(caf::actor_system_config& cfg, const std::string& name_space);
 

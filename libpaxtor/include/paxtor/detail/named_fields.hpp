@@ -16,7 +16,10 @@
 #include <caf/serializer.hpp>
 
 #include <paxtor/detail/field_cbor.hpp>
+#include <paxtor/detail/field_enums.hpp>
 #include <paxtor/detail/field_json.hpp>
+#include <paxtor/detail/field_members.hpp>
+#include <paxtor/detail/field_shape.hpp>
 #include <paxtor/detail/json_abi.hpp>
 #include <paxtor/message_type.hpp>
 
@@ -28,7 +31,7 @@ namespace paxtor::detail {
 
 /// ERRORS: invalid, with the field and the reason.
 PAXTOR_JSON_ABI caf::error pack_fields(const void* value, cbor_putter put, json_writer write,
-                                       std::string& bytes);
+                                       std::string& bytes, enum_check check = nullptr);
 PAXTOR_JSON_ABI caf::error unpack_fields(const std::string& bytes, void* value, cbor_taker take,
                                          json_reader read);
 /// For logs.
@@ -37,7 +40,7 @@ PAXTOR_JSON_ABI std::string show_fields(std::string_view name, const void* value
 
 template <class T>
 caf::error pack_named(const T& value, std::string& bytes) {
-  return pack_fields(&value, put_as_cbor<T>, named_json<T>::write, bytes);
+  return pack_fields(&value, put_as_cbor<T>, named_json<T>::write, bytes, enum_check_of<T>());
 }
 
 template <class T>
@@ -45,34 +48,18 @@ caf::error unpack_named(const std::string& bytes, T& value) {
   return unpack_fields(bytes, &value, take_from_cbor<T>, named_json<T>::read);
 }
 
-template <class T>
-struct empty_base_of {
-  template <class Base, class = std::enable_if_t<
-                          std::conjunction_v<std::is_base_of<Base, T>, std::is_empty<Base>>>>
-  operator Base() const {
-    return {};
-  }
-};
-
-template <class T>
-concept has_empty_base = requires {
-  T{empty_base_of<T>{}};
-};
-
-/// The braces of an aggregate take one value for each base and each field. C++20 has no way to
-/// count the fields of other classes.
-template <class T>
+/// The count is spared for a struct that leaves out fields on purpose.
+template <class T, bool WantsAll>
 constexpr bool has_unlisted_field() {
-  if constexpr (std::is_aggregate_v<T> && !std::is_empty_v<T>) {
-    if constexpr (named_fields<T>::template takes_more_values<T>())
-      return !has_empty_base<T>;
-  }
-  return false;
+  if constexpr (WantsAll)
+    return least_fields<T>() > named_fields<T>::count;
+  else
+    return false;
 }
 
 struct named_type {
   std::string_view name;
-  bool has_unlisted_field;
+  shape_getter shape;
 #ifndef CAF_VERSION_MAJOR
   const std::type_info* info;
   caf::type_erased_value_ptr (*make)();
@@ -87,10 +74,10 @@ bool register_named() {
   // Instantiated from here, the error about a field names the user's line and none of CAF's.
   (void)&named_json<T>::to_json;
 #ifdef CAF_VERSION_MAJOR
-  return tell_caf<T>() && add_named_type({named_fields<T>::name, has_unlisted_field<T>()});
+  return tell_caf<T>() && add_named_type({named_fields<T>::name, shape_of<T>});
 #else
   return add_named_type(
-    {named_fields<T>::name, has_unlisted_field<T>(), &typeid(T), &caf::make_type_erased_value<T>});
+    {named_fields<T>::name, shape_of<T>, &typeid(T), &caf::make_type_erased_value<T>});
 #endif
 }
 

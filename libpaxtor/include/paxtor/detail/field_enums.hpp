@@ -1,0 +1,151 @@
+#pragma once
+
+/// \file
+/// NLOHMANN_JSON_SERIALIZE_ENUM writes a value that it does not list as its first one. The JSON
+/// shows no trace of that, so this looks for such values in the C++ object itself.
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <tuple>
+#include <type_traits>
+#include <utility>
+#include <variant>
+
+#include <nlohmann/json.hpp>
+
+#include <paxtor/detail/field_cbor.hpp>
+#include <paxtor/detail/field_members.hpp>
+
+namespace paxtor::detail {
+
+/// Throws if `value` holds an enum that would be read as another value.
+using enum_check = void (*)(const void* value);
+
+[[noreturn]] PAXTOR_JSON_ABI void refuse_enum(std::int64_t value, const nlohmann::json& written,
+                                              std::int64_t read);
+
+template <class T>
+inline constexpr bool is_std_array = false;
+template <class Item, std::size_t Size>
+inline constexpr bool is_std_array<std::array<Item, Size>> = true;
+
+/// Views and pointers are left out: in a member that is not saved, they may dangle.
+template <class T>
+concept owns_items = is_std_array<T> || requires(const T& items) {
+  typename T::allocator_type;
+  items.begin() != items.end();
+  requires !std::is_same_v<typename T::value_type, T>;
+};
+
+template <class T>
+concept is_complete_class = std::is_class_v<T> && sizeof(T) > 0;
+
+template <class... Parts>
+struct part_types {};
+
+template <class T>
+struct alternatives_of {};
+template <class... Parts>
+struct alternatives_of<std::variant<Parts...>> {
+  using type = part_types<Parts...>;
+};
+template <class T>
+concept is_variant = requires {
+  typename alternatives_of<T>::type;
+};
+
+/// Passes the parts of a pair, a tuple or an aggregate to one call.
+template <class First, class Second>
+auto visit_parts(const std::pair<First, Second>& pair, auto visitor) {
+  return visitor(pair.first, pair.second);
+}
+template <class... Parts, class = std::enable_if_t<!(std::is_reference_v<Parts> || ...)>>
+auto visit_parts(const std::tuple<Parts...>& tuple, auto visitor) {
+  return std::apply(visitor, tuple);
+}
+template <class T, class = std::enable_if_t<has_visitable_members<T>()>>
+auto visit_parts(const T& value, auto visitor) {
+  return detail::visit_members(value, visitor);
+}
+
+struct part_lister {
+  template <class... Parts>
+  part_types<Parts...> operator()(const Parts&... /*parts*/) const {
+    return {};
+  }
+};
+
+/// Spares the search the parts that cannot have such an enum. It stops at `Depth` 0, because a type
+/// may contain itself.
+template <int Depth>
+struct enum_finder {
+  template <class Field>
+  static constexpr bool finds() {
+    using T = std::remove_cvref_t<Field>;
+    using inner = enum_finder<Depth - 1>;
+    if constexpr (std::is_enum_v<T>)
+      return json_convertible<T> && !json_probe::has_default_conversion<T>();
+    else if constexpr (std::is_array_v<T>)
+      return finds<std::remove_extent_t<T>>();
+    else if constexpr (!is_complete_class<T>)
+      return false;
+    else if constexpr (Depth == 0)
+      return true;
+    else if constexpr (named_message<T>)
+      return named_fields<T>::template has_field<T, inner>();
+    else if constexpr (is_optional_field<T> || owns_items<T>)
+      return inner::template finds<typename T::value_type>();
+    else if constexpr (is_variant<T>)
+      return inner::finds_any(typename alternatives_of<T>::type{});
+    else if constexpr (requires(const T& value) { detail::visit_parts(value, part_lister{}); })
+      return inner::finds_any(
+        decltype(detail::visit_parts(std::declval<const T&>(), part_lister{})){});
+    else
+      return false;
+  }
+
+  template <class... Parts>
+  static constexpr bool finds_any(part_types<Parts...> /*parts*/) {
+    return (finds<Parts>() || ...);
+  }
+};
+
+template <class T>
+inline constexpr bool may_hold_named_enum = enum_finder<8>::finds<T>();
+
+template <class T>
+void check_enums([[maybe_unused]] const T& value) {
+  if constexpr (!may_hold_named_enum<T>) {
+    return;
+  } else if constexpr (std::is_enum_v<T>) {
+    const nlohmann::json written = value;
+    if (const auto read = written.template get<T>(); read != value)
+      refuse_enum(static_cast<std::int64_t>(value), written, static_cast<std::int64_t>(read));
+  } else if constexpr (named_message<T>) {
+    named_fields<T>::each(
+      value, [](const char* /*name*/, const auto& field) { detail::check_enums(field); });
+  } else if constexpr (is_optional_field<T>) {
+    if (value)
+      detail::check_enums(*value);
+  } else if constexpr (std::is_array_v<T> || owns_items<T>) {
+    for (const auto& item : value)
+      detail::check_enums(item);
+  } else if constexpr (is_variant<T>) {
+    if (!value.valueless_by_exception())
+      std::visit([](const auto& held) { detail::check_enums(held); }, value);
+  } else {
+    detail::visit_parts(value, [](const auto&... parts) { (detail::check_enums(parts), ...); });
+  }
+}
+
+/// Null if a T needs none.
+template <class T>
+constexpr enum_check enum_check_of() {
+  if constexpr (may_hold_named_enum<T>)
+    return [](const void* value) { detail::check_enums(*static_cast<const T*>(value)); };
+  else
+    return nullptr;
+}
+
+} // namespace paxtor::detail
