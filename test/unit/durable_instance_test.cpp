@@ -174,12 +174,13 @@ TEST_CASE_FIXTURE(fixture, "C6: every build can tell another request of the same
   instance.record(now, "k", 0, blob{"ok"}, {1, 7, 2, 70});
   commit(send("a"));
   instance = next_life();
-  CHECK(instance.check_key(now, "k", 0, {3, 7, 2, 71}) == key_status::reused);
+  CHECK(instance.check_key(now, "k", 0, {3, 8, 2, 71}) == key_status::reused);
   CHECK(instance.check_key(now, "k", 0, {3, 8, 2, 70}) == key_status::repeated);
   CHECK(instance.check_key(now, "k", 0, {3, 8, 6, 71}) == key_status::repeated);
   CHECK(instance.check_key(now, "k", 0, {1, 8, 6, 71}) == key_status::reused);
   // Two texts of one message, and one text whose defaults are drawn anew.
   CHECK(instance.check_key(now, "k", 0, {1, 7, 2, 71}) == key_status::repeated);
+  CHECK(instance.check_key(now, "k", 0, {3, 7, 2, 71}) == key_status::repeated);
   CHECK(instance.check_key(now, "k", 0, {1, 8, 2, 70}) == key_status::repeated);
 }
 

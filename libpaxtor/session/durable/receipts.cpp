@@ -23,8 +23,10 @@ bool request_hash::contradicts(const request_hash& other) const {
   const bool has_same_form = form != 0 && form == other.form && !canary("ONLY_ONE_BUILD_COMPARES");
   if (has_same_form && lasting == other.lasting)
     return false;
-  // One build also knows two texts for one message, of which one leaves a default out.
-  return build != 0 && build == other.build ? content != other.content : has_same_form;
+  // Two texts may be one message: one leaves a default out, or lists a set in another order.
+  if (build != 0 && content == other.content)
+    return false;
+  return has_same_form || (build != 0 && build == other.build);
 }
 
 receipts::receipts(const registry::cell& stored) {

@@ -32,7 +32,7 @@ inline constexpr std::uint32_t json_call_form = 1;
 /// Tells a repeat from another request that has the same key. If two hashes cannot be compared, the
 /// request counts as a repeat, because a refusal would say that it has not been carried out.
 struct request_hash {
-  /// Of the handler's message. Those of two builds say nothing about each other. 0: there is none.
+  /// Of the handler's message. Two builds may hash one message differently. 0: there is none.
   std::uint32_t build = 0;
   std::uint64_t content = 0;
   /// Every build computes the same for one request, if it finds the same form. 0: there is none, as

@@ -393,6 +393,17 @@ bool write_element(const content& message, std::size_t index, byte_buffer& out) 
   return !message.save(index, sink);
 }
 
+bool rewrite_element(caf::actor_system& sys, const content& message, std::size_t index,
+                     std::string_view bytes, byte_buffer& out) {
+  const auto* type = message.type(index).second;
+  const auto value = type != nullptr ? sys.types().make_value(*type) : nullptr;
+  const auto marked = std::string{float_prefix}.append(bytes);
+  caf::binary_deserializer source{nullptr, marked.data(), marked.size()};
+  float_reader reader{source};
+  float_writer sink{nullptr, out};
+  return value && !value->load(reader) && !value->save(sink);
+}
+
 #else
 
 namespace {

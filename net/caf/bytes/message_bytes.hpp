@@ -86,6 +86,11 @@ bool skip_float_prefix(caf::binary_deserializer& source);
 /// Returns true if it has written all of the element.
 bool write_element(const content& message, std::size_t index, byte_buffer& out);
 
+/// Reads what `write_element` has written into a new value, and appends that value to `out`.
+/// False: the type is not registered, or its `inspect` fails.
+bool rewrite_element(caf::actor_system& sys, const content& message, std::size_t index,
+                     std::string_view bytes, byte_buffer& out);
+
 #endif
 
 } // namespace paxtor::net
