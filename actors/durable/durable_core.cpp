@@ -18,6 +18,7 @@
 #include "actors/common/boot_clock.hpp"
 #include "net/caf/bytes/user_content.hpp"
 #include "net/caf/runtime/atoms.hpp"
+#include "net/caf/runtime/error_marks.hpp"
 #include "net/caf/runtime/instance_traffic.hpp"
 #include "net/caf/runtime/mailbox.hpp"
 #include "net/caf/runtime/version.hpp"
@@ -121,6 +122,7 @@ caf::behavior durable_core::own_handlers() {
       timer_ms_ = 0;
       settle();
     },
+    [](net::caught_reply_atom) {},
     [this](actors::has_caller_atom) { run_postponed_function(); },
     [this](actors::time_moved_atom) {
       timer_ms_ = 0;
@@ -209,14 +211,15 @@ void durable_core::after_message() {
   tracer_.end_turn();
   if (tracer_.has_open_spans())
     tracer_.on_saves(turns_.instance().awaited_save(), turns_.instance().progress().committed);
+  if (net::awaits_replies(*self_)) {
+    keep_requests();
+    // At once, because `.await` holds back the message that settles.
+    instance_->set_awaits_replies(true);
+  }
+  hold_promised_replies();
   if (turns_.wants_settle())
     settle_soon();
   catch_up_if_due();
-  if (!net::awaits_replies(*self_))
-    return;
-  keep_requests();
-  // At once, because `.await` holds back the message that settles.
-  instance_->set_awaits_replies(true);
 }
 
 void durable_core::quit(caf::error reason) {
@@ -229,11 +232,10 @@ void durable_core::quit(caf::error reason) {
 }
 
 void durable_core::on_exit() {
-  break_promises(make_error(errc::outcome_unknown,
-                            "the singleton ended before it knew that its state was saved: check "
-                            "before you resend the request, or use an idempotency key"));
+  break_promises(net::ended_before_save());
+  for (const auto& last : promises_.end(!has_had_fatal_turn_ && !turns_.hold_reply()))
+    last.send();
   // These may hold handles.
-  answer_path_ = {};
   thrown_ = nullptr;
   refusal_ = {};
   handlers_ = {};
@@ -266,6 +268,9 @@ void durable_core::break_promises(const caf::error& why) {
       meter_->count_error();
     net::break_promise(held.promise, why);
   }
+  // Not `why`: an earlier save may have the changes of their requests.
+  for (const auto& [id, held] : std::exchange(held_promises_, {}))
+    held.reply->send(session::promised_reply::fate::unsaved);
 }
 
 // -- between handlers -----------------------------------------------------------------------------

@@ -32,7 +32,7 @@
 #include "libpaxtor/session/durable/unknown_data.hpp"
 #include "libpaxtor/session/durable/waiting_calls.hpp"
 #include "net/caf/durable/handler_call.hpp"
-#include "net/caf/runtime/open_request.hpp"
+#include "net/caf/durable/promise_catcher.hpp"
 #include "net/caf/runtime/weak_timer.hpp"
 
 namespace paxtor::detail {
@@ -71,6 +71,9 @@ public:
   void erase();
   void after_save(std::function<void()> action);
   [[nodiscard]] caf::error not_yet();
+  [[nodiscard]] caf::strong_actor_ptr& current_sender() {
+    return promises_.sender_of(*self_->current_mailbox_element());
+  }
   void set_fallback(caf::behavior handlers) { fallback_ = std::move(handlers); }
   void on_alarm(std::function<void(wall_time)> handler);
   void on_alarm(const std::string& kind, named_alarm_handler handler);
@@ -251,6 +254,8 @@ private:
   [[nodiscard]] caf::message unpacked(const std::optional<blob>& reply) const;
   /// Sends the reply now, or when `send_reply` names `held`.
   void reply(held_reply answer, std::optional<session::reply_id> held);
+  /// Gives the gate what promises and delegates have sent. Call it between turns.
+  void hold_promised_replies();
   void send_reply(session::reply_id id) override;
   void record_if_slow(std::optional<actors::request_timer::handled_request> request,
                       actors::request_timer::moment now);
@@ -337,17 +342,19 @@ private:
   /// What the latest turn has thrown, and what ends the actor after this message.
   std::exception_ptr thrown_;
   std::exception_ptr fatal_;
+  bool has_had_fatal_turn_ = false;
   /// The error of the latest turn that has refused by throwing it.
   caf::error refusal_;
 
   // Replies.
   std::map<session::reply_id, held_reply> held_;
+  net::promise_catcher promises_;
+  std::map<session::reply_id, session::promised_replies::entry> held_promises_;
   std::unique_ptr<waiting_room> waiters_;
   bool is_running_waiters_ = false;
   /// These are of the message whose handler runs.
   session::call_terms terms_;
   actors::type_meter::clock::time_point handler_began_{};
-  net::answer_path answer_path_;
   actors::request_timer request_timer_;
 
   std::shared_ptr<actors::save_slot> save_slot_ = std::make_shared<actors::save_slot>();

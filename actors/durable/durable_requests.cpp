@@ -149,7 +149,6 @@ void durable_core::on_plain_message(net::handler_call& call) {
   // A message with a key is taken out of the element, because its handler may take no key.
   std::optional<caf::message> keyed;
   const auto invoke = [&]() -> handler_result {
-    answer_path_ = net::answer_path{element};
     if (!incoming.key)
       return invoke_in_place(call);
     call.outcome = net::handler_call::status::handled;
@@ -167,12 +166,12 @@ void durable_core::on_plain_message(net::handler_call& call) {
     const auto values = keyed ? net::without_first(*keyed) : net::take_content(element);
     return "(" + net::names_of(self_->system(), values) + ")";
   };
+  const auto earlier_changes = turns_.changes();
+  promises_.arm(*self_, element);
   auto [result, returned] =
     run_call({incoming, trace_of_request(), std::cref(invoke), std::cref(subject)});
-  // The gate answers unless the handler has taken the sender, and the gate's errors are true.
-  if (element.sender)
-    answer_path_.set_has_changed(false);
-  answer_path_ = {};
+  promises_.disarm(element, !std::holds_alternative<call_result::handled>(result.outcome),
+                   turns_.changes() != earlier_changes);
   call.reply = std::move(returned);
   const auto& [outcome, held] = result;
 
@@ -343,10 +342,21 @@ void durable_core::record_if_slow(std::optional<actors::request_timer::handled_r
   meter_->record_slow(instance_->key(), request->shape.text(self_->system()), request->times);
 }
 
+void durable_core::hold_promised_replies() {
+  for (auto& promised : promises_.take()) {
+    if (const auto held = turns_.hold_reply())
+      held_promises_.emplace_hint(held_promises_.end(), *held, std::move(promised));
+    else
+      promised.send();
+  }
+}
+
 void durable_core::send_reply(session::reply_id id) {
   // The runner also holds the replies that have no receiver.
   if (auto held = held_.extract(id))
     reply(std::move(held.mapped()), std::nullopt);
+  else if (const auto promised = held_promises_.extract(id))
+    promised.mapped().send();
 }
 
 } // namespace paxtor::detail

@@ -59,7 +59,6 @@ void require(const session::row_refusal& refusal) {
 // -- what handlers call ---------------------------------------------------------------------------
 
 void durable_core::note_change() {
-  answer_path_.set_has_changed(true);
   turns_.on_change();
   settle_soon();
 }
@@ -194,6 +193,7 @@ session::turn_result durable_core::run_timed(const char* subject,
 
 void durable_core::keep_requests() {
   tracer_.end_turn();
+  promises_.begin_turn();
   // CAF would run the handler of a `.then` without asking.
   net::intercept_responses(*self_, [this](const caf::behavior& handlers) {
     return net::intercept(handlers, [this, inner = handlers](net::handler_call& call) mutable {
@@ -204,6 +204,7 @@ void durable_core::keep_requests() {
 
 void durable_core::drop_requests() {
   net::forget_new_requests(*self_);
+  promises_.undo_turn();
 }
 
 void durable_core::on_response(net::handler_call& call, caf::behavior& handlers) {
@@ -357,6 +358,7 @@ void durable_core::on_fatal_turn(turn_cause cause, const turn_failure& failure,
   if (auto* const failed = tracer_.span_of_turn())
     failed->error = failure.why;
   count_failure(text_of_failure(cause, failure));
+  has_had_fatal_turn_ = true;
   // CAF then calls the actor's exception handler, and tells the caller.
   fatal_ = thrown_ ? thrown_ : std::make_exception_ptr(state_error{failure.code, failure.why});
 }

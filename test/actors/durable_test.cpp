@@ -101,7 +101,8 @@ caf::result<int> carry_out(account_actor* self, const std::string& order, int nu
     return set_extreme_alarm(self, number);
   if (order == "size")
     return static_cast<int>(self->state().extra.get<std::string>().size());
-  if (order == "ungated") {
+  if (order == "promise") {
+    ++seen->deposits;
     self->make_response_promise().deliver(number);
     return caf::delegated<int>{};
   }
@@ -362,17 +363,16 @@ TEST_CASE("durable: replies wait for the save, in order, while the actor goes on
       note(self->request(alice, patience, inc_atom::value, 1));
     note(self->request(alice, patience, where_atom::value));
     note(self->request(alice, patience, inc_atom::value, -9999));
-    note(self->request(alice, patience, order_atom::value, std::string{"ungated"}, 7777));
+    note(self->request(alice, patience, order_atom::value, std::string{"promise"}, 7777));
   });
-  // Whatever had left before this reply would have come before it.
-  CHECK(log.wait_for(1) == std::vector{7777});
+  REQUIRE(eventually([] { return seen->deposits == deposits + 3; }));
   CHECK(seen->saved_actions == 1);
 
-  std::vector<int> expected{7777};
+  std::vector<int> expected;
   SUBCASE("until the voter is back") {
     for (int i = 0; i < deposits; ++i)
       expected.push_back(2 + i);
-    expected.insert(expected.end(), {1 + deposits, 0});
+    expected.insert(expected.end(), {1 + deposits, 0, 7777});
     world.cluster.restart_stopped();
     CHECK(log.wait_for(expected.size()) == expected);
     CHECK(seen->saved_actions == 1 + deposits);
@@ -773,10 +773,8 @@ TEST_CASE("durable: the refusal of a delegate names it, and does not deny the ch
   CHECK(code_in(unchanged) == errc::invalid);
   const auto changed = world.order("pass on", 1);
   CHECK(mentions(changed, "nothing has changed in \"bob\""));
-#if CAF_VERSION_MAJOR < 1
   CHECK(code_in(changed) == errc::outcome_unknown);
   CHECK(code_in(world.order("pass on", -1)) == errc::outcome_unknown);
-#endif
   CHECK(world.read() == 1);
 }
 

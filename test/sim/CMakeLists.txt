@@ -42,6 +42,7 @@ math(EXPR PAXTOR_SIM_SHARING_SEEDS "${PAXTOR_SIM_SEEDS} / 10")
 paxtor_sim_test(sim.sharing paxtor-sim --seeds "1-${PAXTOR_SIM_SHARING_SEEDS}" --set sharing=1)
 paxtor_sim_test(sim.feed paxtor-sim --seeds "1-${PAXTOR_SIM_SHARING_SEEDS}" --set feed=1)
 paxtor_sim_test(sim.waits paxtor-sim --seeds "1-${PAXTOR_SIM_SHARING_SEEDS}" --set waits=1)
+paxtor_sim_test(sim.promises paxtor-sim --seeds "1-${PAXTOR_SIM_SHARING_SEEDS}" --set promises=1)
 paxtor_sim_test(sim.calls paxtor-sim --seeds "1-${PAXTOR_SIM_SHARING_SEEDS}" --set calls=1)
 paxtor_sim_test(sim.balance paxtor-sim --seeds "1-${PAXTOR_SIM_SHARING_SEEDS}" --set balance=1)
 # For ./tools/check. These lie behind the seeds of the other tests, and draw all features.

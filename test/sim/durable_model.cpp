@@ -50,6 +50,7 @@ void durable_model::run(local_actor_id id, const std::function<void(instance_mod
     return;
   step(*found->second);
   found->second->after_message();
+  found->second->hold_promised_replies();
   if (const auto ending = found->second->must_end())
     host_.end(id, ending->failed, ending->why);
 }

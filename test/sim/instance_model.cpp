@@ -132,6 +132,7 @@ void instance_model::on_passivated() {
 
 void instance_model::on_ended() {
   return_waiters();
+  end_promises();
   for (const auto& [number, held] : std::exchange(held_, {}))
     held.answer(errc::outcome_unknown);
 }
@@ -283,7 +284,7 @@ void instance_model::change(const state_call& call) {
   change_rows(before);
 }
 
-auto instance_model::run_call(const state_call& call)
+auto instance_model::run_call(const state_call& call, const std::shared_ptr<promise>& made)
   -> std::variant<session::call_reply, session::turn_failure> {
   begin_handler();
   if (!is_met(call.condition))
@@ -297,25 +298,42 @@ auto instance_model::run_call(const state_call& call)
     held_.emplace(turns_.after_save(), held_reply{[](errc) {}, memory_.state, call.asked});
   if (!all_.calm && random_.chance(10))
     request_something();
+  if (made)
+    use_promise(made);
   if (auto failure = end_handler())
     return std::move(*failure);
-  return session::call_reply{!call.one_way, value_of_turn(memory_.state, 0)};
+  return session::call_reply{!call.one_way && !made, value_of_turn(memory_.state, 0)};
+}
+
+void instance_model::keep_requests() {
+  kept_requests_ = last_request_;
+  promised_->begin_turn();
 }
 
 void instance_model::drop_requests() {
+  promised_->undo_turn();
   open_requests_.erase(open_requests_.upper_bound(kept_requests_), open_requests_.end());
 }
 
-void instance_model::request_something() {
-  open_requests_.insert(++last_request_);
-  later(draw(random_, 0us, all_.how.delay_max * 4), [number = last_request_](instance_model& self) {
-    if (self.open_requests_.erase(number) == 0)
+void instance_model::request_something(const std::shared_ptr<promise>& kept) {
+  const auto number = ++last_request_;
+  open_requests_.insert(number);
+  later(draw(random_, 0us, all_.how.delay_max * 4), [number, kept](instance_model& self) {
+    if (self.open_requests_.erase(number) == 0) {
+      if (kept) // It has gone with its `.then`.
+        kept->tell(errc::outcome_unknown);
       return;
-    self.turns_.on_response([&self] {
+    }
+    self.turns_.on_response([&] {
       self.begin_handler();
       if (!self.all_.calm)
         self.change({state_call::kind::change, self.memory_.padding});
-      return self.end_handler();
+      const bool delegates = kept && self.use_promise(kept);
+      auto failure = self.end_handler();
+      // Nothing shows that a later handler has delegated it, and the message is sent.
+      if (failure && delegates)
+        kept->state.reset();
+      return failure;
     });
     self.settle_after(draw(self.random_, 0us, 300us));
   });
@@ -344,7 +362,12 @@ bool instance_model::take_call(const state_call& call, bool has_waited,
                     .expires_ms = call.expires_ms,
                     .needed_for_ms = call.wait.has_added_key ? remember_ms(call) : 0,
                     .has_waited = has_waited};
-  const auto [outcome, number] = turns_.on_call(incoming, [&] { return run_call(call); });
+  const auto made = draw_promise(call, answer);
+  const auto [outcome, number] = turns_.on_call(incoming, [&] { return run_call(call, made); });
+  if (made && std::holds_alternative<call_result::handled>(outcome))
+    return true;
+  if (made)
+    *made = {.is_void = true};
   if (std::holds_alternative<call_result::not_yet>(outcome)) {
     last_sent_ = last_sent_before_;
     return false;
@@ -419,6 +442,8 @@ void instance_model::send_reply(session::reply_id reply) {
   notice_skipped_save();
   if (const auto held = held_.extract(reply))
     release(held.mapped());
+  else if (const auto promised = held_promises_.extract(reply))
+    promised.mapped().send();
 }
 
 void instance_model::release(const held_reply& held) {
@@ -441,6 +466,8 @@ void instance_model::notice_skipped_save() {
   for (auto& [number, held] : held_)
     if (held.state)
       held.state = memory_.state;
+  for (const auto& open : promises_)
+    open->state.reset();
 }
 
 void instance_model::send_save(registry::save command) {

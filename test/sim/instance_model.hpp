@@ -11,9 +11,12 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <variant>
+#include <vector>
 
 #include "libpaxtor/base/random.hpp"
+#include "libpaxtor/session/durable/promised_replies.hpp"
 #include "libpaxtor/session/durable/save_queue.hpp"
 #include "libpaxtor/session/durable/turn_runner.hpp"
 #include "libpaxtor/session/durable/waiting_calls.hpp"
@@ -43,8 +46,9 @@ public:
   void end_wait(std::uint64_t ticket);
   void on_save_result(const session::save_result& outcome);
   void quit(const char* why);
-  /// Follows each of those.
+  /// These two follow each of those.
   void after_message();
+  void hold_promised_replies();
   /// Its host hands it over.
   void return_waiters();
   [[nodiscard]] bool has_waiters() const { return !open_waits_.empty(); }
@@ -96,6 +100,23 @@ private:
   };
   class waiting_call;
 
+  /// A request whose handler does not return its reply.
+  struct promise {
+    /// Empty: its caller has been told.
+    durable_model::reply answer;
+    std::uint64_t asked = 0;
+    /// What it tells, once it is delivered or delegated.
+    std::optional<turn_id> state{};
+    /// The handler that has made it has failed, and its caller gets that error.
+    bool is_void = false;
+
+    void tell(errc code) {
+      if (const auto caller = std::exchange(answer, nullptr))
+        caller(code);
+    }
+  };
+  class delivered_promise;
+
   // -- session::turn_driver -----------------------------------------------------------------------
   [[nodiscard]] session::clock_reading read_clocks() override;
   [[nodiscard]] bool has_lease() override;
@@ -105,7 +126,7 @@ private:
   [[nodiscard]] session::turn_result run_alarm(const session::named_alarm& alarm) override;
   [[nodiscard]] session::turn_result run_action(session::reply_id action) override;
   void drop_action(session::reply_id action) override { held_.erase(action); }
-  void keep_requests() override { kept_requests_ = last_request_; }
+  void keep_requests() override;
   void drop_requests() override;
   void send_reply(session::reply_id reply) override;
   void send_save(registry::save command) override;
@@ -131,16 +152,25 @@ private:
   [[nodiscard]] bool take_call(const state_call& call, bool has_waited,
                                const durable_model::reply& answer);
   [[nodiscard]] std::variant<session::call_reply, session::turn_failure>
-  run_call(const state_call& call);
+  run_call(const state_call& call, const std::shared_ptr<promise>& made);
   /// `number` is as call_result::held.
   void hold_or_release(held_reply held, std::optional<session::reply_id> number);
   /// How long the receipt of this call is kept, unless its key is drawn.
   [[nodiscard]] std::uint64_t remember_ms(const state_call& call) const;
-  void request_something();
+  /// The handler of the response gets `kept`, unless that is null.
+  void request_something(const std::shared_ptr<promise>& kept = nullptr);
   [[nodiscard]] std::uint64_t draw_alarm();
   void change(const state_call& call);
   void release(const held_reply& held);
   void notice_skipped_save();
+
+  // -- instance_model_promises.cpp ----------------------------------------------------------------
+  /// Null: the handler of this call returns its reply.
+  [[nodiscard]] std::shared_ptr<promise> draw_promise(const state_call& call,
+                                                      const durable_model::reply& answer);
+  /// The current handler delivers it, delegates it, or keeps it for a `.then`. True: the second.
+  bool use_promise(const std::shared_ptr<promise>& made);
+  void end_promises();
 
   // -- instance_model_waiters.cpp -----------------------------------------------------------------
   [[nodiscard]] bool is_met(const std::optional<wait_condition>& condition) const;
@@ -215,6 +245,11 @@ private:
   turn_id saved_state_ = 0;
   std::uint64_t committed_saves_ = 0;
   std::map<session::reply_id, held_reply> held_;
+  /// Its delegates share the first.
+  std::shared_ptr<session::promised_replies> promised_ =
+    std::make_shared<session::promised_replies>();
+  std::map<session::reply_id, session::promised_replies::entry> held_promises_;
+  std::vector<std::shared_ptr<promise>> promises_;
   /// The numbers of its own requests that it waits for.
   std::set<std::uint64_t> open_requests_;
   std::uint64_t last_request_ = 0;

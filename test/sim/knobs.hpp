@@ -145,6 +145,8 @@ struct knobs {
   bool mends = false;
   /// C21: some handlers say "not yet". It follows from the seed's number: see knobs_of.
   bool waits = false;
+  /// C4: some handlers answer by a promise, or delegate. It follows from the seed's number too.
+  bool promises = false;
   /// How long an idempotency key is remembered.
   duration remember{};
   unsigned keep_percent = 0;       ///< of lock holders load and save
@@ -304,6 +306,7 @@ void knobs::each(Self& self, F&& f) {
   f("state", self.state);
   f("mends", self.mends);
   f("waits", self.waits);
+  f("promises", self.promises);
   f("remember_us", self.remember);
   f("keep_percent", self.keep_percent);
   f("large_percent", self.large_percent);

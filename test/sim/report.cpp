@@ -100,6 +100,7 @@ std::string summary(const stats& all, std::size_t findings, double seconds) {
          + " messages and jobs given up, " + n(all.clock_jumps) + " jumps of wall clocks, "
          + n(all.cell_writes) + " writes of cell stores, " + n(all.cell_copies)
          + " copies of them, " + n(all.repairs) + " repairs\n";
+  out += "promises: " + n(all.promises_kept) + " kept, " + n(all.promises_broken) + " broken\n";
   out += "waits: " + n(all.waits) + " calls, " + n(all.waits_woken) + " woken by a change, "
          + n(all.waits_ended) + " ended by their instance, " + n(all.waits_returned) + " returned, "
          + n(all.waits_resent) + " sent again after an unknown outcome, " + n(all.hang_ups)

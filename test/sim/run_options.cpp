@@ -44,7 +44,10 @@ std::string knobs_of(const run_options& options, knobs& out) {
   out.waits = with_state && options.seed > 1000 && options.seed % 61 >= 39;
   for (const auto& [name, value] : options.differs.set)
     out.waits = name == "waits" ? value == "1" : out.waits;
-  if (with_state || with_feed || out.waits)
+  out.promises = with_state && options.seed > 10'000 && options.seed % 37 < 18;
+  for (const auto& [name, value] : options.differs.set)
+    out.promises = name == "promises" ? value == "1" : out.promises;
+  if (with_state || with_feed || out.waits || out.promises)
     out.add_state();
   if (with_feed)
     out.add_feed();

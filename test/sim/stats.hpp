@@ -60,6 +60,9 @@ struct stats {
   std::uint64_t states_loaded = 0;
   std::uint64_t state_answers = 0;
   std::uint64_t turns_undone = 0;
+  /// Replies of promises and delegates that have left, and those that an error has replaced.
+  std::uint64_t promises_kept = 0;
+  std::uint64_t promises_broken = 0;
   std::uint64_t repeats = 0;
   std::uint64_t alarms = 0;
   std::uint64_t row_effects = 0;
@@ -138,6 +141,8 @@ struct stats {
     f("states_loaded", self.states_loaded);
     f("state_answers", self.state_answers);
     f("turns_undone", self.turns_undone);
+    f("promises_kept", self.promises_kept);
+    f("promises_broken", self.promises_broken);
     f("repeats", self.repeats);
     f("alarms", self.alarms);
     f("row_effects", self.row_effects);

@@ -141,6 +141,12 @@ TEST_CASE("world: readers of the feed meet every kind of change") {
   CHECK(all.feed_spills > 50);
 }
 
+TEST_CASE("world: promises are kept, and broken") {
+  const auto all = counts_of_runs_with("promises", 20);
+  CHECK(all.promises_kept > 100);
+  CHECK(all.promises_broken > 10);
+}
+
 TEST_CASE("world: calls that wait come to an end in every way") {
   const auto all = counts_of_runs_with("waits", 20);
   CHECK(all.waits > 200);

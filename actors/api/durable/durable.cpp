@@ -78,6 +78,12 @@ caf::error durable_actor::not_yet() {
   return core_->not_yet();
 }
 
+#if CAF_VERSION_MAJOR >= 1
+caf::strong_actor_ptr& durable_actor::current_sender() {
+  return core_->current_sender();
+}
+#endif
+
 void durable_actor::set_fallback(caf::behavior handlers) {
   core_->set_fallback(std::move(handlers));
 }

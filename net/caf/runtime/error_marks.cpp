@@ -43,6 +43,12 @@ caf::error lost_reply(const std::string& why) {
   return make_error(errc::outcome_unknown, lost_reply_mark + why);
 }
 
+caf::error ended_before_save() {
+  return make_error(errc::outcome_unknown,
+                    "the singleton ended before it knew that its state was saved: check before you "
+                    "resend the request, or use an idempotency key");
+}
+
 caf::error no_room_for_key() {
   return make_error(errc::overloaded, no_room_mark);
 }

@@ -47,6 +47,9 @@ enum class error_mark : std::uint8_t {
 /// A durable instance's error for a request that no handler has seen. The code is not_delivered.
 [[nodiscard]] caf::error instance_is_ending();
 
+/// The error in place of a reply that has waited for a save. The code is outcome_unknown.
+[[nodiscard]] caf::error ended_before_save();
+
 /// For an error that an instance answers with. `not_delivered` is then about a later step, and must
 /// not tell the caller that nothing has run. Returns the error to send in its place, or none.
 [[nodiscard]] caf::error corrected_reply(const caf::error& reply);

@@ -41,13 +41,6 @@ void hand_back(caf::mailbox_element_ptr answer, caf::strong_actor_ptr from, exec
 
 namespace {
 
-/// True for the errors with which Paxtor tells a caller that a singleton has changed nothing.
-bool denies_change(errc code) {
-  return code == errc::full || code == errc::invalid || code == errc::overloaded
-         || code == errc::not_delivered || code == errc::no_host || code == errc::start_failed
-         || code == errc::type_mismatch || code == errc::not_joined;
-}
-
 /// How it knows: CAF sends an answer by way of the request's `stages`, and whoever can still answer
 /// holds them (the mailbox, a promise, a delegate). This is a stage. So it sees the answer pass, or
 /// it is let go by the last who held it, unanswered.
@@ -82,10 +75,7 @@ public:
       caller_.reset();
   }
 
-  void set_has_changed(bool changed) { has_changed_.store(changed, std::memory_order_relaxed); }
-
 private:
-  std::atomic<bool> has_changed_ = false;
   std::atomic<bool> open_ = false;
   std::atomic<bool> registered_ = false;
   caf::message_id id_;
@@ -207,7 +197,6 @@ void request_block::unused(caf::actor_control_block* which) {
 void open_request::begin(caf::mailbox_element& what, caf::actor_control_block* to,
                          instance_traffic* counted) {
   id_ = what.mid;
-  set_has_changed(false);
   if (caller_.get() != what.sender.get())
     caller_.reset(what.sender.get());
   if (asked_.get() != to)
@@ -234,11 +223,6 @@ void open_request::take(caf::mailbox_element_ptr answer, executor* context) {
   }
   if (counted_)
     counted_->on_answer();
-  if (has_changed_ && answer->content().match_elements<caf::error>())
-    if (const auto& error = answer->content().get_as<caf::error>(0); denies_change(code_of(error)))
-      answer = caf::make_mailbox_element(
-        std::move(answer->sender), id_, {},
-        lost_reply("is the error of a later step (" + describe(error) + "): read the state"));
   if (answer->content().match_elements<caf::error>())
     if (auto error = corrected_reply(answer->content().get_as<caf::error>(0)))
       answer = caf::make_mailbox_element(std::move(answer->sender), id_, {}, std::move(error));
@@ -295,22 +279,7 @@ void refuse(caf::mailbox_element& request, caf::error why, executor* context) {
             nullptr, context);
 }
 
-answer_path::answer_path(const caf::mailbox_element& request) {
-  if (!request.stages.empty() && request.stages.back()
-      && request.stages.back()->data_dtor == &request_block::unheld)
-    stage_ = request.stages.back();
-}
-
-void answer_path::set_has_changed(bool has_changed) const {
-  if (stage_)
-    static_cast<open_request*>(stage_->get())->set_has_changed(has_changed);
-}
-
 #else
-
-answer_path::answer_path(const caf::mailbox_element&) {}
-
-void answer_path::set_has_changed(bool) const {}
 
 // CAF 1.x answers requests that an actor has dropped, or had when it ended.
 

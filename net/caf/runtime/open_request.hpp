@@ -27,21 +27,6 @@ void pass_on(caf::mailbox_element_ptr what, caf::actor_control_block* to, execut
 /// Answers a request by an error. REQUIRES: it has a sender.
 void refuse(caf::mailbox_element& request, caf::error why, executor* context);
 
-/// The way back of a request that `pass_on` has brought. Make it before the handler runs.
-class answer_path {
-public:
-  answer_path() = default;
-  explicit answer_path(const caf::mailbox_element& request);
-
-  /// While this is set, an error that says "nothing was changed" reaches the caller as
-  /// `outcome_unknown`. It is for a handler that has changed state, and lets another actor answer.
-  /// It does nothing with CAF 1.x, where that actor's answer goes straight to the caller.
-  void set_has_changed(bool has_changed) const;
-
-private:
-  caf::strong_actor_ptr stage_;
-};
-
 /// What a host gives out in place of a singleton: it passes each message on by `pass_on`. Ends with
 /// the singleton.
 [[nodiscard]] caf::strong_actor_ptr front_of(const caf::strong_actor_ptr& singleton,
