@@ -21,6 +21,7 @@
 #include "net/caf/runtime/error_marks.hpp"
 #include "net/caf/runtime/instance_traffic.hpp"
 #include "net/caf/runtime/mailbox.hpp"
+#include "net/caf/runtime/mailbox_limit.hpp"
 #include "net/caf/runtime/version.hpp"
 
 namespace paxtor::detail {
@@ -29,7 +30,7 @@ namespace {
 
 /// An instance to itself.
 using settle_atom = atom<"pxSettle">;
-/// An instance to itself: (alarm_timer_atom, the timer's number).
+/// An instance to itself: an alarm or a try may be due.
 using alarm_timer_atom = atom<"pxAlarm">;
 
 /// Timers do not follow a wall clock that is set.
@@ -115,19 +116,18 @@ caf::behavior durable_core::own_handlers() {
     },
     [this](net::forget_key_atom, const std::string& hint) { on_hint(hint); },
     [this](actors::return_waiters_atom) { with_waiters(&session::waiting_calls::return_all); },
-    [this](wait_timer_atom) { settle_waiters(); },
-    [this](alarm_timer_atom, std::uint64_t number) {
-      if (number != timer_number_)
-        return;
-      timer_ms_ = 0;
+    [this](wait_timer_atom) {
+      if (waiters_)
+        waiters_->pending.on_fired();
+      settle_waiters();
+    },
+    [this](alarm_timer_atom) {
+      pending_timers_.on_fired();
       settle();
     },
     [](net::caught_reply_atom) {},
     [this](actors::has_caller_atom) { run_postponed_function(); },
-    [this](actors::time_moved_atom) {
-      timer_ms_ = 0;
-      settle();
-    },
+    [this](actors::time_moved_atom) { settle(); },
   };
 }
 
@@ -348,12 +348,9 @@ void durable_core::set_timer() {
     settle_soon();
     return;
   }
-  const auto at = std::min(wake, now + longest_timer_ms);
-  if (timer_ms_ != 0 && timer_ms_ <= at)
-    return;
-  timer_ms_ = at;
-  timer_.send_after(*self_, std::chrono::milliseconds{at - now},
-                    caf::make_message(alarm_timer_atom::value, ++timer_number_));
+  const std::chrono::milliseconds delay{std::min(wake - now, longest_timer_ms)};
+  if (pending_timers_.needs_timer(net::deadline_now() + delay))
+    timer_.send_after(*self_, delay, caf::make_message(alarm_timer_atom::value));
 }
 
 // -- the value ------------------------------------------------------------------------------------

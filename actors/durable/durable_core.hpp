@@ -28,6 +28,7 @@
 #include "actors/durable/save_messages.hpp"
 #include "actors/durable/turn_tracer.hpp"
 #include "actors/durable/value_format.hpp"
+#include "libpaxtor/session/durable/pending_timers.hpp"
 #include "libpaxtor/session/durable/turn_runner.hpp"
 #include "libpaxtor/session/durable/unknown_data.hpp"
 #include "libpaxtor/session/durable/waiting_calls.hpp"
@@ -166,8 +167,7 @@ private:
   struct waiting_room {
     session::waiting_calls calls;
     net::weak_timer timer{};
-    /// For when the earliest timer is set.
-    std::optional<time_point> timer_at{};
+    session::pending_timers pending{};
   };
 
   // -- durable_core.cpp: the actor's life, its value and its saves --------------------------------
@@ -362,9 +362,7 @@ private:
   std::chrono::steady_clock::time_point catches_up_at_{};
   bool settles_soon_ = false;
   net::weak_timer timer_;
-  /// The time of day for which the latest timer is set, and its number. 0: none.
-  std::uint64_t timer_ms_ = 0;
-  std::uint64_t timer_number_ = 0;
+  session::pending_timers pending_timers_;
   caf::error exit_reason_;
 };
 

@@ -10,6 +10,7 @@
 #include "libpaxtor/session/durable/once_caller.hpp"
 #include "net/caf/remoting/hang_ups.hpp"
 #include "net/caf/runtime/error_marks.hpp"
+#include "net/caf/runtime/mailbox_limit.hpp"
 #include "net/caf/runtime/version.hpp"
 
 namespace paxtor::detail {
@@ -145,10 +146,6 @@ void durable_core::on_hint(const std::string& hint) {
 }
 
 void durable_core::settle_waiters() {
-  if (!waiters_)
-    return;
-  if (waiters_->timer_at <= net::deadline_now())
-    waiters_->timer_at.reset();
   with_waiters([](session::waiting_calls& calls) { calls.settle(net::deadline_now); });
 }
 
@@ -167,11 +164,10 @@ void durable_core::with_waiters(const std::function<void(session::waiting_calls&
   if (has_waiters() != had_waiters)
     settle_soon();
   const auto wake = waiters_->calls.next_wake();
-  if (!wake || (waiters_->timer_at && *waiters_->timer_at <= *wake))
+  if (!wake || !waiters_->pending.needs_timer(*wake))
     return;
   const auto now = net::deadline_now();
   const auto delay = std::chrono::ceil<std::chrono::milliseconds>(std::max(*wake, now) - now);
-  waiters_->timer_at = std::max(*wake, now);
   waiters_->timer.send_after(*self_, delay, caf::make_message(wait_timer_atom::value));
 }
 
