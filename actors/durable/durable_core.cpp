@@ -170,6 +170,8 @@ caf::behavior durable_core::make_behavior() {
 void durable_core::run_function() {
   handlers_ = std::exchange(setup_.make_behavior, nullptr)(self_);
   catch_all_ = catch_all::unknown;
+  if (lent_ != lent_to::nobody)
+    lent_ = lent_to::function;
   turns_.on_started(alarm_handlers_.contains({}));
 }
 
@@ -401,6 +403,8 @@ void durable_core::load_value(void* state, const direct_codec* codec) {
 }
 
 bool durable_core::restore_value(const blob& encoded, std::uint64_t schema) {
+  last_encoded_.reset();
+  has_unencoded_edit_ = false;
   try {
     self_->reset_state();
     unknown_ = {};
@@ -413,9 +417,17 @@ bool durable_core::restore_value(const blob& encoded, std::uint64_t schema) {
 }
 
 result<blob> durable_core::encode_value() {
-  const auto format = format_of_struct();
   // The next instance begins with the default anyway.
-  const bool omits_default = turns_.instance().value().empty();
+  auto bytes = encode_struct(turns_.instance().value().empty());
+  if (bytes) {
+    last_encoded_ = *bytes;
+    has_unencoded_edit_ = false;
+  }
+  return bytes;
+}
+
+result<blob> durable_core::encode_struct(bool omits_default) const {
+  const auto format = format_of_struct();
   if (auto bytes = unknown_.empty() ? format.encode_directly(struct_, omits_default) : std::nullopt)
     return std::move(*bytes);
   try {

@@ -163,6 +163,24 @@ private:
   struct json_call;
   class waiting_call;
 
+  /// C++ does not tell of a write through a reference that was kept from `edit()`. Only an encoding
+  /// shows it, which would make each read as slow as a write. So this compares the struct only after
+  /// the code that can have captured such a reference: any handler, if the actor's function has
+  /// called `edit()`, and otherwise a `.then` or an `after_save`. Make it inside the turn.
+  class edit_watch {
+  public:
+    edit_watch(durable_core& core, bool is_continuation);
+    ~edit_watch();
+    edit_watch(const edit_watch&) = delete;
+    edit_watch& operator=(const edit_watch&) = delete;
+    edit_watch(edit_watch&&) = delete;
+    edit_watch& operator=(edit_watch&&) = delete;
+
+  private:
+    /// Null: it does not compare.
+    durable_core* core_ = nullptr;
+  };
+
   /// Few instances have waiting calls.
   struct waiting_room {
     session::waiting_calls calls;
@@ -194,6 +212,8 @@ private:
   /// Throws what `from_json` or `upgrade` throws.
   void decode_value(const blob& encoded, std::uint64_t schema);
   [[nodiscard]] actors::value_format format_of_struct() const;
+  /// With `omits_default`, the default value has no bytes.
+  [[nodiscard]] result<blob> encode_struct(bool omits_default) const;
   /// CAF destroys an actor only with its last handle, which a timer may hold for hours. This runs
   /// after the functors that the user has attached, because those may still read the state.
   void free_state();
@@ -218,7 +238,8 @@ private:
   /// Runs a handler that no request has caused. It is recorded if it is slow, because requests wait
   /// behind it.
   [[nodiscard]] session::turn_result run_timed(const char* subject,
-                                               const std::function<session::turn_result()>& code);
+                                               const std::function<session::turn_result()>& code,
+                                               bool is_continuation = false);
   void on_response(net::handler_call& call, caf::behavior& handlers);
   void on_timeout();
 
@@ -286,6 +307,7 @@ private:
   // -- the courier's ------------------------------------------------------------------------------
   [[nodiscard]] std::variant<session::message_answer, session::turn_failure>
   run_message(const session::delivery::message& message) override {
+    const edit_watch watch{*this, false};
     return courier_.run_message(message);
   }
   [[nodiscard]] session::turn_result run_answer(const session::outgoing_message& message,
@@ -326,6 +348,11 @@ private:
   /// The user's struct, which `self_` owns. The codec is null if that needs a JSON tree.
   void* struct_ = nullptr;
   const direct_codec* struct_codec_ = nullptr;
+  /// For an edit_watch: who has called `edit()`, and the struct as of the last change that is known.
+  enum class lent_to : std::uint8_t { nobody, handler, function };
+  lent_to lent_ = lent_to::nobody;
+  bool has_unencoded_edit_ = false;
+  std::optional<blob> last_encoded_;
 
   // The user's code.
   /// As collections::function_due_ms. None: the function is not postponed.

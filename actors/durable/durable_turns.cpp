@@ -66,6 +66,9 @@ void durable_core::note_change() {
 void durable_core::note_edit() {
   note_change();
   turns_.on_edit();
+  lent_ = std::max(lent_, lent_to::handler);
+  last_encoded_.reset();
+  has_unencoded_edit_ = true;
 }
 
 session::collections& durable_core::edit_rows() {
@@ -78,6 +81,8 @@ void durable_core::erase() {
   turns_.on_erase();
   self_->reset_state();
   unknown_ = {};
+  last_encoded_.emplace();
+  has_unencoded_edit_ = false;
 }
 
 state_room durable_core::room() const {
@@ -183,7 +188,9 @@ bool durable_core::invoke_fallback(net::handler_call& call) {
 }
 
 session::turn_result durable_core::run_timed(const char* subject,
-                                             const std::function<session::turn_result()>& code) {
+                                             const std::function<session::turn_result()>& code,
+                                             bool is_continuation) {
+  const edit_watch watch{*this, is_continuation};
   const auto began = actors::type_meter::clock::now();
   auto failure = code();
   meter_->record_slow(instance_->key(), subject,
@@ -219,7 +226,7 @@ void durable_core::on_response(net::handler_call& call, caf::behavior& handlers)
       return caught("in a .then");
     }
   };
-  turns_.on_response([&] { return run_timed("a response", std::cref(handler)); });
+  turns_.on_response([&] { return run_timed("a response", std::cref(handler), true); });
   if (!net::awaits_replies(*self_))
     settle_soon();
   after_message();
@@ -260,14 +267,15 @@ session::turn_result durable_core::run_alarm(const session::named_alarm& alarm) 
 }
 
 session::turn_result durable_core::run_action(session::reply_id action) {
-  return run_timed("after_save", [&]() -> session::turn_result {
+  const auto code = [&]() -> session::turn_result {
     try {
       actions_.extract(action).mapped()();
       return std::nullopt;
     } catch (...) {
       return caught({});
     }
-  });
+  };
+  return run_timed("after_save", std::cref(code), true);
 }
 
 // -- its failures ---------------------------------------------------------------------------------
