@@ -240,7 +240,10 @@ private:
   [[nodiscard]] session::turn_result run_timed(const char* subject,
                                                const std::function<session::turn_result()>& code,
                                                bool is_continuation = false);
-  void on_response(net::handler_call& call, caf::behavior& handlers);
+  /// `erasures` is as of the end of the turn that has sent the request.
+  void on_response(net::handler_call& call, caf::behavior& handlers, std::uint64_t erasures);
+  /// The current turn has stored something. Durable messages and jobs do not count.
+  [[nodiscard]] bool has_written_state();
   void on_timeout();
 
   [[nodiscard]] session::turn_result run_alarm(const session::named_alarm& alarm) override;
@@ -366,6 +369,11 @@ private:
   std::map<std::string, std::shared_ptr<named_alarm_handler>> alarm_handlers_;
   std::map<session::reply_id, std::function<void()>> actions_;
   std::shared_ptr<void> kept_;
+  /// The calls of `erase` that are not undone: now, and when the current turn began.
+  std::uint64_t erasures_ = 0;
+  std::uint64_t erasures_before_turn_ = 0;
+  /// The current turn has edited the struct, or set the single alarm.
+  bool has_written_ = false;
   /// What the latest turn has thrown, and what ends the actor after this message.
   std::exception_ptr thrown_;
   std::exception_ptr fatal_;

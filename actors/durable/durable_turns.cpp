@@ -68,7 +68,7 @@ void durable_core::note_edit() {
   turns_.on_edit();
   lent_ = std::max(lent_, lent_to::handler);
   last_encoded_.reset();
-  has_unencoded_edit_ = true;
+  has_unencoded_edit_ = has_written_ = true;
 }
 
 session::collections& durable_core::edit_rows() {
@@ -82,7 +82,8 @@ void durable_core::erase() {
   self_->reset_state();
   unknown_ = {};
   last_encoded_.emplace();
-  has_unencoded_edit_ = false;
+  has_unencoded_edit_ = has_written_ = false;
+  ++erasures_;
 }
 
 state_room durable_core::room() const {
@@ -117,6 +118,7 @@ void durable_core::on_alarm(const std::string& kind, named_alarm_handler handler
 
 void durable_core::set_alarm(std::uint64_t due_ms) {
   note_change();
+  has_written_ = has_written_ || due_ms != 0;
   rows().set_alarm(due_ms);
 }
 
@@ -201,20 +203,33 @@ session::turn_result durable_core::run_timed(const char* subject,
 void durable_core::keep_requests() {
   tracer_.end_turn();
   promises_.begin_turn();
+  erasures_before_turn_ = erasures_;
+  has_written_ = false;
   // CAF would run the handler of a `.then` without asking.
   net::intercept_responses(*self_, [this](const caf::behavior& handlers) {
-    return net::intercept(handlers, [this, inner = handlers](net::handler_call& call) mutable {
-      on_response(call, inner);
-    });
+    return net::intercept(
+      handlers, [this, inner = handlers, erasures = erasures_](net::handler_call& call) mutable {
+        on_response(call, inner, erasures);
+      });
   });
 }
 
 void durable_core::drop_requests() {
   net::forget_new_requests(*self_);
   promises_.undo_turn();
+  erasures_ = erasures_before_turn_;
 }
 
-void durable_core::on_response(net::handler_call& call, caf::behavior& handlers) {
+bool durable_core::has_written_state() {
+  const auto& table = rows().table();
+  const auto is_stored = [&table](const std::string& name) {
+    return !name.starts_with(session::outbox_prefix) && table.find(name) != nullptr;
+  };
+  return has_written_ || std::ranges::any_of(table.changed_in_turn(), is_stored);
+}
+
+void durable_core::on_response(net::handler_call& call, caf::behavior& handlers,
+                               std::uint64_t erasures) {
   const auto handler = [&]() -> session::turn_result {
     try {
       (void)call.invoke(handlers);
@@ -226,7 +241,16 @@ void durable_core::on_response(net::handler_call& call, caf::behavior& handlers)
       return caught("in a .then");
     }
   };
-  turns_.on_response([&] { return run_timed("a response", std::cref(handler), true); });
+  const bool is_late = erasures != erasures_;
+  turns_.on_response([&]() -> session::turn_result {
+    auto failure = run_timed("a response", std::cref(handler), true);
+    if (failure || !is_late || !has_written_state())
+      return failure;
+    return turn_failure{turn_failure::kind::limit,
+                        "it would bring back a key that was erased after its request: call erase "
+                        "when the response has come",
+                        errc::invalid, "in a .then"};
+  });
   if (!net::awaits_replies(*self_))
     settle_soon();
   after_message();
