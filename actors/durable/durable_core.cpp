@@ -426,7 +426,7 @@ result<blob> durable_core::encode_value() {
   return bytes;
 }
 
-result<blob> durable_core::encode_struct(bool omits_default) const {
+result<blob> durable_core::encode_struct(bool omits_default) {
   const auto format = format_of_struct();
   if (auto bytes = unknown_.empty() ? format.encode_directly(struct_, omits_default) : std::nullopt)
     return std::move(*bytes);

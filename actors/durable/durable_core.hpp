@@ -213,7 +213,7 @@ private:
   void decode_value(const blob& encoded, std::uint64_t schema);
   [[nodiscard]] actors::value_format format_of_struct() const;
   /// With `omits_default`, the default value has no bytes.
-  [[nodiscard]] result<blob> encode_struct(bool omits_default) const;
+  [[nodiscard]] result<blob> encode_struct(bool omits_default);
   /// CAF destroys an actor only with its last handle, which a timer may hold for hours. This runs
   /// after the functors that the user has attached, because those may still read the state.
   void free_state();

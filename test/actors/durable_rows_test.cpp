@@ -361,7 +361,6 @@ TEST_CASE_FIXTURE(world,
     self->request_durably({"told", "2"}, other(self), std::string{"z"});
     self->request_durably("told", other(self), std::string{"no"});
     self->send_durably(other(self, "c"), std::string{"passes"});
-    self->erase();
   });
   await_text("a", "1:x ");
   await_text("c", "passes");

@@ -30,8 +30,8 @@ auto promised_replies::take() -> std::vector<entry> {
 }
 
 auto promised_replies::end(bool passes_gate) -> std::vector<entry> {
-  phase_ =
-    passes_gate || canary("DELEGATE_ANSWERS_FOR_UNSAVED") ? phase::ended_saved : phase::ended_unsaved;
+  phase_ = passes_gate || canary("DELEGATE_ANSWERS_FOR_UNSAVED") ? phase::ended_saved
+                                                                 : phase::ended_unsaved;
   return take_after_end();
 }
 
