@@ -26,6 +26,7 @@
 
 #include <paxtor/config.hpp>
 #include <paxtor/detail/field_cbor.hpp>
+#include <paxtor/detail/field_enums.hpp>
 #include <paxtor/detail/json_abi.hpp>
 #include <paxtor/detail/request_checks.hpp>
 #include <paxtor/durable_job.hpp>
@@ -54,9 +55,9 @@ struct durable_options {
   /// If it throws, the start fails and the saved state stays as it is. A `schema` above 1 needs
   /// this or `upgrade_row`: give an empty function if older state is valid as it is.
   std::function<void(nlohmann::json& state, std::uint64_t from)> upgrade{};
-  /// Refuses a struct, a row or a durable message as `invalid` if it could not be read again. That
-  /// costs one decoding, except for a struct or row that has only numbers, strings, their standard
-  /// containers and PAXTOR_MESSAGEs of these. The test kit does it even if this is false.
+  /// Refuses a struct, a row or a durable message as `invalid` if it would not load as it is.
+  /// That costs one decoding, except for a struct or row that has only numbers, strings, their
+  /// standard containers and PAXTOR_MESSAGEs of these. The test kit does it even if this is false.
   bool verify_saves = true;
   /// Saved fields that T lacks are written back at any depth, and the start fails if such a field
   /// is in a list, or T lacks an enum value. If false, all of these are dropped but top-level
@@ -352,6 +353,7 @@ private:
   [[nodiscard]] virtual nlohmann::json default_json() const = 0;
   virtual void state_from_json(const nlohmann::json& value) = 0;
   virtual void reset_state() = 0;
+  [[nodiscard]] virtual detail::enum_check state_enum_check() const = 0;
   /// Converts to a T and back. ERRORS: throws what `state_from_json` would.
   [[nodiscard]] virtual nlohmann::json round_trip(const nlohmann::json& value) const = 0;
 
@@ -413,6 +415,10 @@ private:
       return json_of(value.template get<T>());
     else
       return default_json();
+  }
+
+  [[nodiscard]] detail::enum_check state_enum_check() const override {
+    return detail::enum_check_of<T>();
   }
 
   void reset_state() override {
