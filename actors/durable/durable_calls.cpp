@@ -223,13 +223,15 @@ void durable_core::on_json_call(net::handler_call& call) {
     {has_added_key ? "" : sent_key},
     trace_of_request()};
   const auto& message = read.message;
-  if (message && !sent_key.empty())
+  if (message && !sent_key.empty()) {
+    const auto hashes =
+      net::hashes_of(self_->system(), *message, message->match_element<once>(0) ? 1 : 0);
     read.incoming.key = {sent_key,
                          0,
-                         {net::build_hash(self_->system()),
-                          net::content_hash(*message, message->match_element<once>(0) ? 1 : 0),
-                          session::json_call_form, lasting_hash_of_call(name, *offer, argument)},
+                         {net::build_hash(self_->system()), hashes.content, session::json_call_form,
+                          lasting_hash_of_call(name, *offer, argument)},
                          has_added_key ? lifetime_of_added_key_ms(terms_.deadline.at) : 0};
+  }
   if (message && asks_to_wait()) {
     const net::message_shape shape{*message};
     return add_waiter(shape, [this, waiting = std::move(read)] { return run_json_call(waiting); });

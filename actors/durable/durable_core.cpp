@@ -428,14 +428,15 @@ result<blob> durable_core::encode_value() {
 
 result<blob> durable_core::encode_struct(bool omits_default) {
   const auto format = format_of_struct();
+  if (auto why = format.check_enums(self_->state_enum_check(), struct_); !why.empty())
+    return problem{std::move(why)};
   if (auto bytes = unknown_.empty() ? format.encode_directly(struct_, omits_default) : std::nullopt)
     return std::move(*bytes);
   try {
     auto value = self_->state_to_json();
     if (omits_default && value == self_->default_json())
       return blob{};
-    unknown_.add_to(value);
-    return format.encode(std::move(value));
+    return format.encode(std::move(value), unknown_);
   } catch (...) {
     return problem{"to_json threw: " + text_of_exception()};
   }

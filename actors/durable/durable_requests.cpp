@@ -83,9 +83,9 @@ session::incoming_call durable_core::describe_message(const net::content& messag
     const auto& key = message.get_as<once>(0);
     incoming.key = {key.key, key.expires_ms};
     if (!turns_.instance().is_drawn(key.key)) {
-      const auto lasting = net::lasting_hash_of(self_->system(), message, 1);
-      incoming.key->request = {net::build_hash(self_->system()), net::content_hash(message, 1),
-                               lasting.form, lasting.content};
+      const auto hashes = net::hashes_of(self_->system(), message, 1);
+      incoming.key->request = {net::build_hash(self_->system()), hashes.content, hashes.form,
+                               hashes.lasting};
     }
   }
   return incoming;
