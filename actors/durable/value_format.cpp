@@ -104,10 +104,10 @@ result<blob> value_format::encode(nlohmann::json value, session::unknown_data& u
   if (is_saved_as_written)
     return bytes;
   unknown.add_to(value);
-  return encode(std::move(value));
+  return encode_converted(std::move(value));
 }
 
-result<blob> value_format::encode(nlohmann::json value) const {
+result<blob> value_format::encode_converted(nlohmann::json value) const {
   if (auto why = write_schema < options.schema ? downgrade(value) : ""; !why.empty())
     return problem{std::move(why)};
   auto encoded = encode_cbor(std::move(value));

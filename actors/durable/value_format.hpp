@@ -49,13 +49,14 @@ struct value_format {
   /// Adds `unknown` to the value.
   /// ERRORS: it is too deep, or the next instance could not read the same value back.
   [[nodiscard]] result<blob> encode(nlohmann::json value, session::unknown_data& unknown) const;
-  [[nodiscard]] result<blob> encode(nlohmann::json value) const;
 
   /// Returns why `value` would load as another one although its JSON does not, or an empty text.
   [[nodiscard]] std::string check_enums(detail::enum_check check, const void* value) const;
 
 private:
   void upgrade(nlohmann::json& value, std::uint64_t from) const;
+  /// For a value that has unknown data, or needs a `downgrade`.
+  [[nodiscard]] result<blob> encode_converted(nlohmann::json value) const;
   /// These return why they cannot, or an empty text.
   [[nodiscard]] std::string downgrade(nlohmann::json& value) const;
   /// Takes the steps of a start.

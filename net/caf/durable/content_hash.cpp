@@ -191,13 +191,6 @@ int describe_loaded_file(dl_phdr_info* file, std::size_t /*size*/, void* descrip
 
 } // namespace
 
-std::uint64_t content_hash(const content& message, std::size_t first) {
-  std::string text;
-  for (auto index = first; index < message.size(); ++index)
-    text += type_label(message, index) + bytes_of_element(message, index).value_or("");
-  return std::hash<std::string>{}(text);
-}
-
 std::uint64_t lasting_digest(std::string_view bytes) {
   std::uint64_t digest = 0;
   for (const char byte : sha256(bytes).substr(0, sizeof digest))
@@ -227,11 +220,6 @@ message_hashes hashes_of(caf::actor_system& sys, const content& message, std::si
     return {hash};
   return {hash, static_cast<std::uint32_t>(lasting_digest(form)) << 2U | 2U,
           lasting_digest(lasting)};
-}
-
-lasting_hash lasting_hash_of(caf::actor_system& sys, const content& message, std::size_t first) {
-  const auto hashes = hashes_of(sys, message, first);
-  return {hashes.form, hashes.lasting};
 }
 
 std::uint32_t build_hash(const caf::actor_system& sys) {

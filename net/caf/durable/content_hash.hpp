@@ -32,14 +32,6 @@ struct message_hashes {
 [[nodiscard]] message_hashes hashes_of(caf::actor_system& sys, const content& message,
                                        std::size_t first);
 
-[[nodiscard]] std::uint64_t content_hash(const content& message, std::size_t first);
-struct lasting_hash {
-  std::uint32_t form = 0;
-  std::uint64_t content = 0;
-};
-[[nodiscard]] lasting_hash lasting_hash_of(caf::actor_system& sys, const content& message,
-                                           std::size_t first);
-
 /// Names the build of this program and its C++ libraries. Another build may serialize the same
 /// message in another way, because a struct has gained a field. Never 0. In a test, the node's
 /// release counts as a part of the build.
