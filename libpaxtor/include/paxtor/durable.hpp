@@ -152,10 +152,10 @@ struct durable_setup {
 
 /// The part of `durable<T>` that does not depend on T. Only the actor itself may call it.
 ///
-/// **The reply gate.** What a message handler returns, a value or an error, leaves only when all
-/// changes so far are on the disks of a majority. The actor handles more messages meanwhile, and
-/// their changes share the next save. The gate does not hold back `send`, `request`, `delegate`,
-/// your own response promises, or any other side effect: put those into `after_save`.
+/// **The reply gate.** A reply leaves only when all changes so far are on the disks of a majority,
+/// whether a handler returns it, a response promise delivers it, or a delegate sends it. The actor
+/// handles more messages meanwhile, and their changes share the next save. The gate does not hold
+/// back `send`, `request`, a delegated message, or any other side effect: use `after_save`.
 ///
 /// A handler that throws is undone (see `durable_options::transactional`), and a returned error
 /// undoes nothing. A save that the cluster refuses ends the actor, and the callers that wait hear
@@ -282,6 +282,9 @@ public:
 
   /// Resets the state to its default, erases the saved value, all maps and the tag, and cancels all
   /// alarms. Idempotency keys stay until they expire, and durable messages until they have arrived.
+  /// Requests and jobs from before still run, but `on_answer` does not get their answers. The
+  /// `.then` of an earlier handler fails if it changes the state.
+  /// ERRORS: throws `state_error` if over 2 MiB of requests and jobs wait for their answers.
   void erase();
 
   /// The singleton's key: `self->key().as<std::string>()`.
@@ -293,6 +296,11 @@ public:
 
   /// Takes no more messages, and ends the actor when its last save is answered.
   void quit(caf::error reason = {});
+
+#ifdef CAF_VERSION_MAJOR
+  /// A delegate, or a pointer to a base class, shows a stand-in that takes replies to the gate.
+  [[nodiscard]] caf::strong_actor_ptr& current_sender();
+#endif
 
   /// These would bypass the gate. Keep the actor's mode in its state.
   void become(const auto&...) = delete;
@@ -378,8 +386,9 @@ public:
 
   [[nodiscard]] const T& state() const { return state_; }
 
-  /// The state, for a change that is saved after this handler. Do not keep the reference: a later
-  /// change through it would not be noticed.
+  /// The state, for a change that is saved after this handler. The reference is good for this
+  /// handler, its `.then` and its `after_save`. One from the actor's function is good for all
+  /// handlers, but the struct is then encoded after each of them.
   T& edit() {
     note_edit();
     return state_;
