@@ -93,7 +93,7 @@ void handle_table::leave(paxtor_handle number) {
 void handle_table::refuse_self_deadlock(paxtor_handle node, const lock_handle& lock,
                                         std::uint64_t caller) {
   for (const auto& wanted : lock.wanted()) {
-    const auto id = id_of(wanted.text());
+    const auto id = id_of_key(wanted.text());
     const auto last = claims_.upper_bound({node, caller, id, next_});
     for (auto next = claims_.lower_bound({node, caller, id, 0}); next != last; ++next) {
       // Also a reader, which would wait behind a writer that waits for its first lock.
@@ -113,7 +113,7 @@ paxtor_handle handle_table::request(paxtor_handle node, const std::vector<key>& 
     if (options.deadline != std::chrono::milliseconds{0})
       refuse_self_deadlock(node, *lock, caller);
     for (const auto& claimed : wanted)
-      added.claims.emplace_back(node, caller, id_of(claimed.text()), next_);
+      added.claims.emplace_back(node, caller, id_of_key(claimed.text()), next_);
   }
   return start(std::move(added));
 }

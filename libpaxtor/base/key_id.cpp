@@ -103,11 +103,11 @@ std::optional<std::string> key_in_string(std::string_view key) {
 
 } // namespace
 
-std::optional<std::string> unquoted_key(std::string_view key) {
+std::optional<std::string> bare_spelling(std::string_view key) {
   if (key.find('"') == std::string_view::npos)
     return std::nullopt;
   if (const auto inner = key_in_string(key))
-    return id_of(*inner);
+    return id_of_key(*inner);
   const auto quoted = values_in_key(key, false);
   if (quoted.empty())
     return std::nullopt;
@@ -135,7 +135,7 @@ std::vector<term> other_spellings(const term& key) {
   return result;
 }
 
-std::string key_word(std::string_view key) {
+std::string shell_word_of_key(std::string_view key) {
   return shell_word(word_of_key(key));
 }
 

@@ -24,11 +24,11 @@ inline constexpr std::size_t max_mixed_values = 4;
 
 /// The spelling with the fewest quotes, which stands for the id. None: `key` is that spelling.
 /// `key` is canonical JSON. Any other text gives some result, too.
-[[nodiscard]] std::optional<std::string> unquoted_key(std::string_view key);
+[[nodiscard]] std::optional<std::string> bare_spelling(std::string_view key);
 
 /// Equal for two keys if and only if they spell one id.
-[[nodiscard]] inline std::string id_of(std::string_view key) {
-  auto unquoted = unquoted_key(key);
+[[nodiscard]] inline std::string id_of_key(std::string_view key) {
+  auto unquoted = bare_spelling(key);
   return unquoted ? std::move(*unquoted) : std::string{key};
 }
 
@@ -37,6 +37,6 @@ inline constexpr std::size_t max_mixed_values = 4;
 [[nodiscard]] std::vector<term> other_spellings(const term& key);
 
 /// The word that `term::from_user` reads as this key, with the quotes that a shell needs.
-[[nodiscard]] std::string key_word(std::string_view key);
+[[nodiscard]] std::string shell_word_of_key(std::string_view key);
 
 } // namespace paxtor

@@ -7,8 +7,8 @@ namespace paxtor::registry {
 
 std::string describe_twin(std::string_view thing, const term& key, const term& twin) {
   return "the key " + brief(key.text()) + " is another spelling of " + brief(twin.text())
-         + ", which names " + std::string{thing}
-         + ": use that key (in a shell: " + brief(key_word(twin.text())) + "), or another id";
+         + ", which names " + std::string{thing} + ": use that key (in a shell: "
+         + brief(shell_word_of_key(twin.text())) + "), or another id";
 }
 
 } // namespace paxtor::registry

@@ -110,15 +110,15 @@ TEST_CASE("one id: keys have one id if and only if they spell it") {
   };
   std::set<std::string> seen;
   for (const auto& same : ids) {
-    const auto id = id_of(json_key(same.front()).text());
+    const auto id = id_of_key(json_key(same.front()).text());
     CHECK_MESSAGE(seen.insert(id).second, id);
     for (const auto& json : same) {
       CAPTURE(json);
-      CHECK(id_of(json_key(json).text()) == id);
+      CHECK(id_of_key(json_key(json).text()) == id);
       CHECK((json == same.front() || spellings(json).contains(id)));
       for (const auto& other : spellings(json)) {
         CHECK(json_key(other).text() == other);
-        CHECK(id_of(other) == id);
+        CHECK(id_of_key(other) == id);
       }
     }
   }
@@ -135,11 +135,11 @@ TEST_CASE("one id: a plain string costs no look-up, and a number one") {
 }
 
 TEST_CASE("one id: the word of a key names that key in a shell") {
-  CHECK(key_word("42") == "42");
-  CHECK(key_word(text_42) == R"('"42"')");
-  CHECK(key_word(R"("a b.e")") == R"('"a b.e"')");
-  CHECK(key_word("1e-05") == "0.00001");
-  CHECK(key_word("-1.25e+22") == "-12500000000000000000000");
+  CHECK(shell_word_of_key("42") == "42");
+  CHECK(shell_word_of_key(text_42) == R"('"42"')");
+  CHECK(shell_word_of_key(R"("a b.e")") == R"('"a b.e"')");
+  CHECK(shell_word_of_key("1e-05") == "0.00001");
+  CHECK(shell_word_of_key("-1.25e+22") == "-12500000000000000000000");
 }
 
 TEST_CASE("one id: a lock excludes its other spellings, and keeps its own") {
@@ -166,7 +166,7 @@ TEST_CASE("one id: a lock excludes its other spellings, and keeps its own") {
     w.reg.track_holders(true);
     w.exit(w.node, 1);
     CHECK(w.holder(pair[1]) == owner_name(w.node, 2));
-    CHECK(std::ranges::count(w.reg.take_changed_locks(), key_number(id_of(key(pair[1]).text())))
+    CHECK(std::ranges::count(w.reg.take_changed_locks(), key_number(id_of_key(key(pair[1]).text())))
           > 0);
     w.exit(w.node, 2);
     CHECK(w.holder(pair[0]).empty());

@@ -182,7 +182,7 @@ std::string enclosing_keys() {
 void warn_of_own_parent(const std::vector<key>& wanted, bool exclusive) {
   for (const auto& text : split(enclosing_keys(), '\n')) {
     if (std::any_of(wanted.begin(), wanted.end(),
-                    [&](const key& one) { return id_of(one.text()) == id_of(text); }))
+                    [&](const key& one) { return id_of_key(one.text()) == id_of_key(text); }))
       complain("an enclosing 'paxtor lock' already holds " + text
                  + ": if both use the same cluster, this "
                  + (exclusive ? "is a deadlock" : "can be a deadlock"),

@@ -62,7 +62,7 @@ void print_holder(const std::string& name, const lock_holder& holder) {
     std::cout << "  Its node is gone, and the lock is strict: only proof that the owner has ended "
                  "frees it.\n"
                  "  The owner may still run. If you know that it has ended: paxtor release --force "
-              << key_word(name) << "\n";
+              << shell_word_of_key(name) << "\n";
     return;
   }
   print_if_unreachable(holder);
@@ -90,7 +90,7 @@ void print_shared(const std::string& name, const std::vector<lock_holder>& holde
     if (!holder.session_open)
       std::cout << "    Its node is gone, but the owner may still run. If you know that it has "
                    "ended: paxtor release --force --node "
-                << shell_word(holder.node) << ' ' << key_word(name) << '\n';
+                << shell_word(holder.node) << ' ' << shell_word_of_key(name) << '\n';
   }
   for (const auto& holder : holders)
     print_if_unreachable(holder);
@@ -216,7 +216,8 @@ void print_senders(const std::string& name, const waiting_senders& senders) {
     std::cout << "  Durable messages of " << printable(sender)
               << " start it again after each quarantine: " << count << ".\n";
   if (!senders.counts.empty() || !senders.is_complete)
-    std::cout << "  List all messages to it with: paxtor messages --to " << key_word(name) << "\n";
+    std::cout << "  List all messages to it with: paxtor messages --to " << shell_word_of_key(name)
+              << "\n";
 }
 
 /// Asks all hosts of the key's type, because a record stays on its host when the singleton moves.

@@ -52,7 +52,7 @@ std::string digest_of_run(const std::optional<std::string>& mark, const std::vec
     return {};
   std::set<std::string> ids;
   for (const auto& name : names)
-    ids.insert(id_of(name.text()));
+    ids.insert(id_of_key(name.text()));
   constexpr std::size_t bytes = 16;
   return to_hex(sha256(json_text(nlohmann::json::array({*mark, ids}))).substr(0, bytes));
 }

@@ -36,7 +36,7 @@ lock_it locks::add(lock_it before, const std::string& key) {
   const auto added = locks_.try_emplace(before, key);
   added->second.who = owners_.end();
   added->second.next = locks_.end();
-  if (auto id = unquoted_key(key))
+  if (auto id = bare_spelling(key))
     quoted_.emplace(std::move(*id), added->first);
   return added;
 }
@@ -45,7 +45,7 @@ void locks::drop(lock_it key) {
   key_bytes_ -= key->first.size();
   if (!unserved_.empty())
     unserved_.erase(key->first);
-  if (auto id = quoted_.empty() ? std::nullopt : unquoted_key(key->first))
+  if (auto id = quoted_.empty() ? std::nullopt : bare_spelling(key->first))
     quoted_.erase({std::move(*id), key->first});
   locks_.erase(key);
 }

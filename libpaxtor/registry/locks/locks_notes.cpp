@@ -29,7 +29,7 @@ void locks::note_granted(lock_it key, std::uint64_t asked) {
 
 void locks::note_change(lock_it key) {
   if (tracks_changes_)
-    changes_.push_back(key_number(id_of(key->first)));
+    changes_.push_back(key_number(id_of_key(key->first)));
 }
 
 void locks::save_notes(image_writer& out) const {

@@ -16,7 +16,7 @@ lock_map::const_iterator locks::record_of(const term& key) const {
   auto record = locks_.find(key.text());
   if (record != locks_.end() || level_ < one_id_level)
     return record;
-  const auto unquoted = unquoted_key(key.text());
+  const auto unquoted = bare_spelling(key.text());
   if (unquoted)
     record = locks_.find(*unquoted);
   if (record != locks_.end() || quoted_.empty())
@@ -27,7 +27,7 @@ lock_map::const_iterator locks::record_of(const term& key) const {
 }
 
 std::optional<std::vector<term>> locks::spellings_in_use(const std::vector<term>& keys) const {
-  const auto is_quoted = [](const term& key) { return unquoted_key(key.text()).has_value(); };
+  const auto is_quoted = [](const term& key) { return bare_spelling(key.text()).has_value(); };
   if (level_ < one_id_level || (quoted_.empty() && std::ranges::none_of(keys, is_quoted)))
     return std::nullopt;
   std::vector<term> result;
@@ -38,7 +38,7 @@ std::optional<std::vector<term>> locks::spellings_in_use(const std::vector<term>
     else if (keys.size() == 1)
       return std::nullopt;
     else
-      result.push_back(new_by_id.try_emplace(id_of(key.text()), key).first->second);
+      result.push_back(new_by_id.try_emplace(id_of_key(key.text()), key).first->second);
   }
   return result;
 }

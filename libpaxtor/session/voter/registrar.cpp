@@ -309,7 +309,7 @@ void registrar::answer(const ready_read& what) {
     return;
   }
   if (const auto* query = std::get_if<registry::query_holders>(&what.what))
-    observed_.add(registry::key_number(id_of(query->key.text())), what.node, query->observer);
+    observed_.add(registry::key_number(id_of_key(query->key.text())), what.node, query->observer);
   const registry::silences none;
   const auto& silent = what.silent ? *what.silent : none;
   auto known = machine_.ask(what.what, silent);
