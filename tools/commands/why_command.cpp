@@ -197,7 +197,8 @@ waiting_senders find_senders(client& node, const std::string& receiver,
   };
   const auto visit = [&](const listed_sender& sender) {
     const auto count = std::ranges::count_if(sender.messages, [&](const listed_message& listed) {
-      return !listed.message.is_job() && listed.message.receiver == receiver;
+      return !listed.message.is_job() && !listed.message.is_refused
+             && listed.message.receiver == receiver;
     });
     if (count > 0)
       found.counts[sender.state.key] = static_cast<std::size_t>(count);
