@@ -164,8 +164,8 @@ private:
   class waiting_call;
 
   /// C++ does not tell of a write through a reference that was kept from `edit()`. Only an encoding
-  /// shows it, which would make each read as slow as a write. So this compares the struct only after
-  /// the code that can have captured such a reference: any handler, if the actor's function has
+  /// shows it, which would make each read as slow as a write. So this compares the struct only
+  /// after code that can have captured such a reference: any handler, if the actor's function has
   /// called `edit()`, and otherwise a `.then` or an `after_save`. Make it inside the turn.
   class edit_watch {
   public:
@@ -351,7 +351,7 @@ private:
   /// The user's struct, which `self_` owns. The codec is null if that needs a JSON tree.
   void* struct_ = nullptr;
   const direct_codec* struct_codec_ = nullptr;
-  /// For an edit_watch: who has called `edit()`, and the struct as of the last change that is known.
+  /// For an edit_watch: who has called `edit()`, and the struct as of the last known change.
   enum class lent_to : std::uint8_t { nobody, handler, function };
   lent_to lent_ = lent_to::nobody;
   bool has_unencoded_edit_ = false;
