@@ -322,15 +322,21 @@ session::turn_result courier::run_answer(const session::outgoing_message& messag
       return message.is_job() ? job_results_.at(message.id).values
                               : unpack_saved_message(self_->system(), answer);
     });
-  on_one_way_answer(message, answer);
+  if (!message.is_job())
+    on_one_way_answer(message, answer);
+  else if (const auto error = error_in_answer(job_results_.at(message.id).values))
+    report_unheard("the job '" + message.receiver + "' has returned " + describe(error));
   return std::nullopt;
 }
 
 session::turn_result courier::run_no_answer(const session::outgoing_message& message,
                                             bool may_have_run) {
   if (message.answer_handler.empty()) {
-    report_drop(message,
-                may_have_run ? "may have run, or still run" : "has not run, and never will");
+    if (message.withdrawn == session::withdrawal::dropped)
+      report_drop(message,
+                  may_have_run ? "may have run, or still run" : "has not run, and never will");
+    else if (message.withdrawn == session::withdrawal::deadline)
+      report_unheard(describe(error_of_withdrawn(message, may_have_run)));
     return std::nullopt;
   }
   return run_outcome(message,
@@ -426,6 +432,13 @@ std::string courier::describe_one_way(const session::outgoing_message& message) 
   const auto brief = [](const std::string& text) { return registry::brief(text, 140); };
   return "the message (" + brief(message.types) + ") from " + brief(core_->context().key()) + " to "
          + brief(message.receiver) + ", id " + brief(message.id) + ",";
+}
+
+void courier::report_unheard(const std::string& failure) {
+  core_->after_save([this, text = "after its erase, " + registry::brief(failure)] {
+    core_->warn("a request or job of an erased singleton has failed", text);
+    report(text, false);
+  });
 }
 
 void courier::report_drop(const session::outgoing_message& message, const char* outcome) {

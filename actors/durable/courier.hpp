@@ -112,6 +112,8 @@ private:
   void on_one_way_answer(const session::outgoing_message& message, const blob& answer);
   /// Names a one-way message, with its sender.
   [[nodiscard]] std::string describe_one_way(const session::outgoing_message& message) const;
+  /// For a request or a job whose sender has erased itself since.
+  void report_unheard(const std::string& failure);
   /// Tells operators, once the drop is saved and so final. `outcome` is as in "has not run".
   void report_drop(const session::outgoing_message& message, const char* outcome);
   /// Puts the text into the history of this singleton, and into that of all refusals if it is one.

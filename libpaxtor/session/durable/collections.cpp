@@ -92,7 +92,30 @@ row_refusal collections::erase(const std::string& name) {
   return refusal;
 }
 
+std::vector<std::pair<std::string, blob>> collections::requests_without_handlers() const {
+  std::vector<std::pair<std::string, blob>> changed;
+  const auto& all = rows_.all();
+  for (auto row = all.lower_bound(outbox_prefix);
+       row != all.end() && row->first.starts_with(outbox_prefix); ++row)
+    if (auto message = read_message(rows_, row->first); message && !message->answer_handler.empty())
+      changed.emplace_back(row->first, content_of_message(as_one_way(std::move(*message))));
+  return changed;
+}
+
+row_refusal collections::check_erase() const {
+  std::size_t bytes = 0;
+  for (const auto& [name, content] : requests_without_handlers())
+    bytes += registry::wire_size(name, content.size() + row_wrapping_bytes);
+  if (bytes == 0 || check_turn({}, bytes).why.empty())
+    return {};
+  return {
+    "over 2 MiB of its durable requests and jobs have had no answer: erase it when they have"};
+}
+
 void collections::erase_user_data() {
+  for (const auto& [name, content] : requests_without_handlers())
+    rows_.put(name, content);
+  has_erased_in_turn_ = true;
   set_alarm(0);
   rows_.clear(registry::map_prefix);
   rows_.erase(std::string{tag_row});
@@ -264,8 +287,11 @@ bool collections::must_give_up(std::uint64_t now_ms) const {
 outbox::outcome_handler collections::with_credit(const outbox::outcome_handler& tell) {
   return
     [this, &tell](const outgoing_message& message, message_outcome outcome, const blob& answer) {
-      auto failure = with_room_of_message(message.body.size() + share_of_message_row,
-                                          [&] { return tell(message, outcome, answer); });
+      // The handler of the answer before this one may have erased the key.
+      auto failure = with_room_of_message(message.body.size() + share_of_message_row, [&] {
+        return has_erased_in_turn_ ? tell(as_one_way(message), outcome, answer)
+                                   : tell(message, outcome, answer);
+      });
       // Without a handler nothing grows, and the save that carries the mark must gain nothing by
       // it.
       if (!message.answer_handler.empty() || outcome != message_outcome::answer
@@ -379,7 +405,7 @@ bool collections::on_started(std::uint64_t now_ms, bool has_alarm_handler) {
 }
 
 bool collections::end_turn() {
-  is_ringing_ = false;
+  is_ringing_ = has_erased_in_turn_ = false;
   bool needs_save = std::exchange(owes_save_, false);
   for (const auto& name : rows_.end_turn()) {
     follow(name, progress_.next);
@@ -392,7 +418,7 @@ bool collections::end_turn() {
 }
 
 void collections::undo_turn() {
-  is_ringing_ = false;
+  is_ringing_ = has_erased_in_turn_ = false;
   rows_.undo_turn();
   if (!canary("FAILED_TURN_KEEPS_ALARM"))
     alarm_ms_ = std::exchange(alarm_before_turn_ms_, std::nullopt).value_or(alarm_ms_);

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <paxtor/errc.hpp>
 
@@ -42,8 +43,11 @@ public:
   [[nodiscard]] row_refusal erase(const std::string& name);
   /// REQUIRES: it begins with `registry::map_prefix`.
   void clear(std::string_view prefix) { rows_.clear(prefix); }
-  /// Erases the maps, the alarms and the tag. Messages stay, because they were promised.
+  /// Erases the maps, the alarms and the tag. Messages and jobs stay, because they were promised.
+  /// They become one-way, because the handler of an answer would bring the key back.
   void erase_user_data();
+  /// Why that would change too many rows for one turn.
+  [[nodiscard]] row_refusal check_erase() const;
   /// A `due_ms` of 0 cancels it.
   void set_alarm(std::uint64_t due_ms);
   [[nodiscard]] std::uint64_t alarm_ms() const { return is_ringing_ ? 0 : alarm_ms_; }
@@ -149,6 +153,8 @@ private:
   void write_alarm(const std::string& name, std::uint64_t due_ms);
   /// A named alarm that the actor's function has cancelled does not ring, even if it is set again.
   void forget_if_cancelled(const std::string& name);
+  /// The rows of the outbox that name a handler for their answer, as they would be without it.
+  [[nodiscard]] std::vector<std::pair<std::string, blob>> requests_without_handlers() const;
   /// As outbox::on_changed, for any row.
   void follow(const std::string& name, std::uint64_t save);
   /// The same handler, with the room and the credit that its message frees (C18).
@@ -168,6 +174,8 @@ private:
   std::optional<std::uint64_t> alarm_before_turn_ms_;
   /// Its handler runs, and has not set it. That handler does not see the time that follows.
   bool is_ringing_ = false;
+  /// The outbox learns of that only at the end of the turn.
+  bool has_erased_in_turn_ = false;
   alarm_queue alarms_;
   outbox outbox_;
   inbox inbox_;

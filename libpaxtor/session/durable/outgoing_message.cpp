@@ -16,6 +16,12 @@ outgoing_message as_withdrawn(outgoing_message message, withdrawal why) {
   return message;
 }
 
+outgoing_message as_one_way(outgoing_message message) {
+  message.answer_handler.clear();
+  message.answer_id.clear();
+  return message;
+}
+
 outgoing_message as_answered(const outgoing_message& message, std::uint64_t now_ms) {
   return {.receiver = message.receiver,
           .spec = message.spec,

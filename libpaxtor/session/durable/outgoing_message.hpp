@@ -72,6 +72,8 @@ struct outgoing_message {
 };
 
 [[nodiscard]] outgoing_message as_withdrawn(outgoing_message message, withdrawal why);
+/// No handler of its sender hears its outcome.
+[[nodiscard]] outgoing_message as_one_way(outgoing_message message);
 /// What stays of a message until its receiver has been told to forget it.
 [[nodiscard]] outgoing_message as_answered(const outgoing_message& message, std::uint64_t now_ms);
 /// Whether both specs name one type, so that either may start the receiver.
