@@ -670,16 +670,21 @@ TEST_CASE_FIXTURE(pair_world, "C17: a sender that has taken over an answer does 
   CHECK(b.value.empty());
 }
 
-TEST_CASE("C20: an erase during a handler hands over its answer, or else warns") {
+TEST_CASE("C20: an erase during a handler hands over its answer, or else is refused") {
   using session::erasure;
   bool instance_ends = true;
   bool sender_has_map = false;
   bool save_fails = false;
+  bool forces = false;
   std::string risk;
   SUBCASE("the instance ends") {}
   SUBCASE("it does not") {
     instance_ends = false;
     risk = "its instance was still at work";
+    SUBCASE("by default") {}
+    SUBCASE("with force") {
+      forces = true;
+    }
   }
   SUBCASE("the sender's messages are not on its first page") {
     sender_has_map = true;
@@ -703,7 +708,7 @@ TEST_CASE("C20: an erase during a handler hands over its answer, or else warns")
   const auto until = now + std::chrono::seconds{1};
   erasure erase{key("b"),
                 registry::control{{}, key("b"), registry::control_action::erase, {}},
-                {.instance_until = until, .until = until}};
+                {.instance_until = until, .until = until, .forces = forces}};
   for (auto next = erase.begin(now); !std::holds_alternative<erasure::finished>(next.request);
        now += next.delay) {
     if (instance_ends && at_work && w.state("b") == "stopping") {
@@ -730,7 +735,9 @@ TEST_CASE("C20: an erase during a handler hands over its answer, or else warns")
              : erase.on_error(now, registry::errc_of(answer.code), answer.detail);
   }
   w.settle();
-  CHECK(w.stored("b").version == 0);
+  const bool is_refused = !risk.empty() && !forces;
+  CHECK((erase.refusal() == errc::busy) == is_refused);
+  CHECK((w.stored("b").version != 0) == is_refused);
   CHECK(erase.risk() == risk);
   CHECK(w.a.saved_messages().rbegin()->second.answer.has_value() == risk.empty());
 }

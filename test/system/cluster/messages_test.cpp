@@ -290,8 +290,10 @@ TEST_CASE_FIXTURE(post_office, "messages: one whose effect an import erases runs
   }
   undo += R"({"kind":"singleton","key":"stock","type":"mailbox","erased":true})";
   const scratch files;
-  const auto result =
-    run({"state", "import", files.write("undo", undo), "--overwrite", "--restart"});
+  words import{"state", "import", files.write("undo", undo), "--overwrite", "--restart"};
+  REQUIRE(run(import).status == 1);
+  import.emplace_back("--force");
+  const auto result = run(import);
   REQUIRE_MESSAGE(result.status == 0, result.err);
   CHECK(contains(result.err, "forgets 1 durable message"));
   CHECK(contains(result.err, R"(because "shop" is)"));
