@@ -77,6 +77,7 @@ session::collections& durable_core::edit_rows() {
 }
 
 void durable_core::erase() {
+  require(rows().check_erase());
   note_change();
   turns_.on_erase();
   self_->reset_state();
