@@ -253,7 +253,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: A durable message or job has waited for more than a minute. Later messages to its receiver wait too.
+          summary: A durable message or job has waited for more than a minute, or its receiver has refused it.
           action: >-
             'paxtor messages --summary' shows what waits, and why.
       - alert: PaxtorKeyNearLimit
