@@ -17,6 +17,7 @@
 #include "actors/node/node.hpp"
 #include "actors/roles/disk_watch.hpp"
 #include "libpaxtor/base/json.hpp"
+#include "net/links/hello.hpp"
 #include "net/transport/endpoint.hpp"
 #include "net/transport/tls.hpp"
 
@@ -101,6 +102,11 @@ caf::error door::serve_all(const actors::plan& what) {
   options.other_hosts = what.options.http_hosts;
   options.access = {what.options.http_calls, what.options.tls_names, what.options.cluster,
                     what.options.http_values};
+  options.access.is_voter = [this, is_listed =
+                                     net::listed_in(what.options.voters)](const std::string& name) {
+    const std::lock_guard guard{mutex_};
+    return is_listed(name) || (node_ && node_->numbers().peers.self().voters.voters.contains(name));
+  };
   std::string why;
   if (!what.tls.empty()) {
     options.tls = net::certificates::open(what.tls, why, what.tls_needs);

@@ -61,6 +61,10 @@ std::string_view name_in_uri(std::string_view uri, std::string_view scheme,
   return {};
 }
 
+bool is_uri(std::string_view name) {
+  return name.find(':') != std::string_view::npos;
+}
+
 allowed allows_name(const std::vector<std::string>& names, const std::string& cluster,
                     const std::string& node) {
   const auto has_scheme = [&names](std::string_view scheme) {
@@ -79,7 +83,8 @@ allowed allows_name(const std::vector<std::string>& names, const std::string& cl
       // Clusters and nodes may have slashes in their names; then both must be written out.
       if (const auto name = name_in_uri(one, node_scheme, cluster); !name.empty())
         found = name == node ? allowed::yes : name == "*" ? allowed::as_client : allowed::no;
-    } else if (hosts_count && (one == node || one.substr(0, one.find('.')) == node)) {
+    } else if (hosts_count && !is_uri(one)
+               && (one == node || one.substr(0, one.find('.')) == node)) {
       found = allowed::as_listed;
     }
     result = std::max(result, found);
@@ -147,6 +152,31 @@ bool is_reader(const std::vector<std::string>& names) {
                              [&](const std::string& name) { return name.starts_with(scheme); });
 }
 
+voter_test listed_in(std::vector<std::string> voters) {
+  return [voters = std::move(voters)](const std::string& name) {
+    return std::ranges::any_of(
+      voters, [&name](const auto& voter) { return voter.starts_with(name + "="); });
+  };
+}
+
+std::vector<std::string> names_that_count(std::vector<std::string> names,
+                                          const voter_test& is_voter) {
+  std::erase_if(names, [&is_voter](const std::string& name) {
+    return !is_uri(name) && !is_voter(name) && !is_voter(name.substr(0, name.find('.')));
+  });
+  return names;
+}
+
+bool may_join(const std::vector<std::string>& names, const std::string& cluster,
+              const voter_test& is_voter) {
+  const auto suffices = [&](const voter_test& test) {
+    const auto counted = names_that_count(names, test);
+    return may_speak_as(counted, cluster, certified_name(counted, cluster, "any")) != allowed::no;
+  };
+  // Each HTTP request asks, and most need no look at the voters.
+  return suffices([](const std::string&) { return false; }) || suffices(is_voter);
+}
+
 allowed may_speak_as(const std::vector<std::string>& names, const std::string& cluster,
                      const std::string& node) {
   if (is_reader(names)) {
@@ -178,9 +208,8 @@ std::string certified_name(const std::vector<std::string>& names, const std::str
     return generated;
   const auto scheme = is_reader(names) ? reader_scheme : node_scheme;
   for (const std::string_view name : names) {
-    const auto node = name.find(':') != std::string_view::npos
-                        ? name_in_uri(name, scheme, cluster)
-                        : name.substr(0, name.find('.'));
+    const auto node =
+      is_uri(name) ? name_in_uri(name, scheme, cluster) : name.substr(0, name.find('.'));
     if (auto longer = generated + "@" + std::string{node};
         !node.empty() && may_speak_as(names, cluster, longer) != allowed::no)
       return longer;
@@ -199,7 +228,9 @@ bool is_id_of(node_id node, const std::string& node_name) {
 std::string remedy(const std::string& cluster, const std::string& node, bool votes) {
   return "give it one with the subjectAltName URI:"
          + certificate_uri(node_scheme, cluster, votes ? node : "*")
-         + ", or turn tls-names off on all nodes if you trust every holder of a certificate";
+         + " (a DNS name counts only for a listed voter), or turn tls-names off on all nodes if "
+           "you "
+           "trust every holder of a certificate";
 }
 
 } // namespace paxtor::net

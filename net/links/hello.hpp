@@ -4,6 +4,7 @@
 /// Whom a certificate stands for, and whether two nodes can exchange users' messages. Pure.
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -51,11 +52,26 @@ inline constexpr std::string_view reader_scheme = "paxtor-reader://";
 [[nodiscard]] std::string certificate_uri(std::string_view scheme, std::string_view cluster,
                                           std::string_view name);
 
-/// Whether a certificate with these subjectAltNames may speak as this node of this cluster. Each is
+/// Whether a voter of the cluster has this name.
+using voter_test = std::function<bool(const std::string& name)>;
+
+/// `voters`: each is NAME=HOST:PORT.
+[[nodiscard]] voter_test listed_in(std::vector<std::string> voters);
+
+/// A certificate's URIs, and those of its DNS names that stand for a voter. A company's CA gives a
+/// DNS name to every host, so any other one says nothing about this cluster.
+[[nodiscard]] std::vector<std::string> names_that_count(std::vector<std::string> names,
+                                                        const voter_test& is_voter);
+
+/// Whether a certificate with these subjectAltNames may join the cluster under some name.
+[[nodiscard]] bool may_join(const std::vector<std::string>& names, const std::string& cluster,
+                            const voter_test& is_voter);
+
+/// Whether a certificate with these `names_that_count` may speak as this node of this cluster. Each is
 /// a URI, "paxtor://CLUSTER/NODE" ("*" for any cluster; "*" for any node that does not vote), or a
-/// DNS name, whose first part or whole is the node's name. A DNS name makes no standby: a
-/// company's CA gives one to every host. A certificate for NODE also allows clients named ANY@NODE.
-/// DNS names do not count in a certificate whose URIs name only other clusters.
+/// DNS name, whose first part or whole is the node's name. A DNS name makes no standby, and does
+/// not count if the URIs name only other clusters. A certificate for NODE also allows clients named
+/// ANY@NODE.
 [[nodiscard]] allowed may_speak_as(const std::vector<std::string>& names,
                                    const std::string& cluster, const std::string& node);
 

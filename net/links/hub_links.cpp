@@ -218,11 +218,14 @@ bool hub_actor::is_certified(const connection_ptr& from, const session::hello_fr
   // A voter that was removed goes on as a standby.
   if (join_.is_listed(hello.node_name))
     needed = std::min(needed, allowed::as_listed);
-  const auto may = may_speak_as(*from->names(), hello.cluster_name, hello.node_name);
-  if (may >= needed)
+  const auto names = names_that_count(*from->names(), [this](const std::string& name) {
+    return join_.is_voter(name) || join_.is_listed(name);
+  });
+  if (may_speak_as(names, hello.cluster_name, hello.node_name) >= needed)
     return true;
   // L5: a voter that this node's list lacks is not linked, but it still forbids founding.
-  if (may == allowed::as_listed)
+  if (hello.voter.valid()
+      && may_speak_as(*from->names(), hello.cluster_name, hello.node_name) == allowed::as_listed)
     join_.heard(hello);
   const auto votes = needed != allowed::as_client;
   const auto why =

@@ -135,6 +135,19 @@ TEST_CASE("certificates: as whom one may speak") {
   CHECK(may({"paxtor://bank/db1", "paxtor://shop/*", "db1"}) == allowed::as_listed);
 }
 
+TEST_CASE("certificates: only a voter's DNS name counts, and no foreign URI") {
+  const auto voters = net::listed_in({"db1=h:1", "db2.example.org=h:2"});
+  for (const auto* name : {"db1", "db1.example.org", "db2.example.org", "paxtor://shop/*",
+                           "paxtor://shop/web", "paxtor-reader://shop/watcher"})
+    CHECK_MESSAGE(net::may_join({"printer.example.org", name}, "shop", voters), name);
+  for (const std::string name : {"printer", "any", "db.example.org", "db2",
+                                 "spiffe://company/printer", "paxtor-operator://bank/alice"}) {
+    CHECK_MESSAGE(!net::may_join({name}, "shop", voters), name);
+    CHECK_MESSAGE(may_speak_as(net::names_that_count({name}, voters), "shop", name) == allowed::no,
+                  name);
+  }
+}
+
 TEST_CASE("certificates: a node's certificate allows commands, but a host's makes no voter") {
   for (const auto* name : {"paxtor://shop/db1", "paxtor://*/db1", "db1.example.org"}) {
     CHECK(certified_name({"spiffe://bank/db2", name}, "shop", "lock-1") == "lock-1@db1");

@@ -255,6 +255,20 @@ TEST_CASE("tls: a host's DNS name makes a voter only of a node in the voters' li
   CHECK(eventually([&] { return b.linked_with(3); }));
 }
 
+TEST_CASE("tls: a DNS name makes a client only on the machine of a listed voter") {
+  const authority ca;
+  linked_node a{hello_of("a", 1), {}, ca.files()};
+  linked_node b{hello_of("b", 2), {{"www", at(tools::free_ports(1).front())}}, ca.files()};
+  // The authority's next certificate has these names.
+  std::ofstream{std::filesystem::path{ca.files().ca}.replace_filename("names")}
+    << "subjectAltName=DNS:www.paxtor.example";
+  const linked_node client{
+    hello_of("job@www", 3), {{"a", at(a.listen())}, {"b", at(b.listen())}}, ca.client_files()};
+  CHECK(eventually([&] { return b.linked_with(3); }));
+  CHECK(eventually([&] { return client.notes->has("no link", "only for a listed voter"); }));
+  CHECK_FALSE(a.linked_with(3));
+}
+
 TEST_CASE("S9: a reader's frames reach only the proposer, and only those that are allowed") {
   using net::mailbox;
   const authority ca;

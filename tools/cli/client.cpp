@@ -135,7 +135,8 @@ std::unique_ptr<client> join_for_command(const settings& given, const std::strin
     if (const auto own = net::read_pem({}, options.tls_certificate, net::pem_kind::certificate))
       if (const auto names = net::names_in(own->certificates.front().get());
           options.tls_names || net::is_reader(names))
-        options.name = net::certified_name(names, options.cluster, generated);
+        options.name = net::certified_name(
+          net::names_that_count(names, net::listed_in(options.voters)), options.cluster, generated);
   check_may_start_enough();
   if (std::string why; kind == stay::owner && options.guardian
                        && actors::find_guardian(options.guardian_program, why).empty())

@@ -217,15 +217,12 @@ node_options options_to_check(const certs_check_args& args) {
 
 /// Without a node's name, it only asks that the certificate is good for some node.
 net::tls_needs needs_to_check(const node_options& options) {
-  const bool listed = !options.name.empty()
-                      && std::ranges::any_of(options.voters, [&options](const std::string& voter) {
-                           return voter.starts_with(options.name + "=");
-                         });
+  const auto is_listed = net::listed_in(options.voters);
+  const bool listed = !options.name.empty() && is_listed(options.name);
   auto needs = actors::tls_needs_of(options, listed || options.standby, listed);
   if (options.name.empty() && options.tls_names)
-    needs.check_names = [cluster = options.cluster](const auto& names) -> std::string {
-      const auto name = net::certified_name(names, cluster, "check");
-      if (net::may_speak_as(names, cluster, name) != net::allowed::no)
+    needs.check_names = [cluster = options.cluster, is_listed](const auto& names) -> std::string {
+      if (net::may_join(names, cluster, is_listed))
         return {};
       return "has no name for the cluster '" + cluster + "': correct --cluster, or "
              + net::remedy(cluster, {}, false);

@@ -38,11 +38,10 @@ bool reader_may_get(std::string_view path) {
 std::string access_rules::check(const request& asked,
                                 const std::optional<std::vector<std::string>>& names) const {
   // The authority may also sign for other clusters and services.
-  if (names && tls_names
-      && net::may_speak_as(*names, cluster, net::certified_name(*names, cluster, "http"))
-           == net::allowed::no)
+  if (names && tls_names && !net::may_join(*names, cluster, is_voter))
     return "the certificate has no name for this cluster: use one from 'paxtor certs issue', such "
-           "as a reader's for metrics, or a client's for calls";
+           "as a reader's for metrics, or one with the subjectAltName URI:"
+           + net::certificate_uri(net::node_scheme, cluster, "*");
   const bool shows_values = shows_saved_values(asked);
   if (names && net::is_reader(*names)
       && (asked.is_call || shows_values || !reader_may_get(asked.path)))

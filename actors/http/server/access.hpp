@@ -3,6 +3,7 @@
 /// \file
 /// Which client may make which request. Pure.
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -17,6 +18,8 @@ struct access_rules {
   bool tls_names = true;
   std::string cluster{};
   bool http_values = false;
+  /// No option: whether a voter has this name.
+  std::function<bool(const std::string&)> is_voter = [](const std::string&) { return false; };
 
   /// Why the request is forbidden; empty: it is allowed. `names` are the subjectAltNames of the
   /// client's certificate. No value: it is plain HTTP, which only loopback reaches.

@@ -87,7 +87,7 @@ class Accounts(Case):
                    f"http://{self.http}{path}").stdout
 
     def assert_admitted(self, uid: int) -> None:
-        result = self.command(uid, f"put seen k {uid}")
+        result = self.command(uid, f"put seen k{uid} {uid}")
         self.assertEqual(result.returncode, 0, result.stderr)
         self.assertIn(f'"value":{uid}', self.get(uid, "/api/v1/entries/seen"))
 

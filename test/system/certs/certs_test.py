@@ -465,13 +465,20 @@ class Readers(Case):
         Path("stranger").mkdir()
         write("stranger/ca.pem", read("certs/ca.pem"))
         for names in ("URI:spiffe://company.test/printer", "URI:paxtor-reader://other-cluster/watcher",
-                      "URI:paxtor://other-cluster/a,DNS:a.example.com"):
+                      "URI:paxtor://other-cluster/a,DNS:a.example.com", "DNS:printer.example.com"):
             write("stranger/node.pem", read(sign("other", f"subjectAltName={names}")))
             write("stranger/node.key", read("other.key"))
             for path in ("/", "/metrics", "/readyz", "/api/v1/cluster", "/api/v1/entries/prices", "/api/v1/events"):
                 answer = self.https("stranger", path)
                 self.assertEqual(answer.status, 403, (names, path))
                 self.assertIn(b"no name for this cluster", answer.read())
+        files = f"--voters {self.voters} --tls-certificate other.pem --tls-key other.key --tls-ca certs/ca.pem"
+        self.fails(f"certs check {files}", 1, "a DNS name counts only for a listed voter")
+        self.fails(f"get prices apple --name printer {files}", 64, "a DNS name counts only for a listed voter")
+        write("stranger/node.pem", read(sign("other", "subjectAltName=DNS:printer.example.com,DNS:b.example.com")))
+        write("stranger/node.key", read("other.key"))
+        self.assertEqual(self.https("stranger", "/api/v1/entries/prices").status, 200)
+        self.assertEqual(self.ok(f"get prices apple {files}"), "77\n")
 
     def test_a_call_over_https_needs_a_certificate_that_may_join_as_a_client(self) -> None:
         self.start()
