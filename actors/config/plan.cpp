@@ -301,9 +301,11 @@ net::tls_needs tls_needs_of(const node_options& options, bool keeps_log, bool li
   needs.listens = !options.listen.empty() || !options.http.empty();
   needs.must_accept = keeps_log;
   if (options.tls_names)
-    needs.check_names = [cluster = options.cluster, name = options.name, keeps_log,
-                         listed](const std::vector<std::string>& names) -> std::string {
-      if (net::may_speak_as(names, cluster, name) >= net::needed_by(keeps_log, listed))
+    needs.check_names = [cluster = options.cluster, name = options.name, keeps_log, listed,
+                         is_voter = net::listed_in(options.voters)](
+                          const std::vector<std::string>& names) -> std::string {
+      const auto counted = net::names_that_count(names, is_voter);
+      if (net::may_speak_as(counted, cluster, name) >= net::needed_by(keeps_log, listed))
         return {};
       return "does not have this node's name, '" + name + "' (it has "
              + (names.empty() ? "no subjectAltName" : printable(join_text(names, ", ")))
