@@ -172,6 +172,11 @@ std::vector<std::string> row_table::changed_in_turn() const {
   return names;
 }
 
+bool row_table::is_new_in_turn(const std::string& name) const {
+  const auto before = before_turn_.find(name);
+  return before != before_turn_.end() && !before->second.live && live_.contains(name);
+}
+
 std::size_t row_table::turn_bytes() const {
   return changed_bytes_ - std::min(changed_bytes_, changed_bytes_before_turn_);
 }

@@ -79,6 +79,7 @@ public:
   [[nodiscard]] std::vector<std::string> end_turn();
   void undo_turn();
   [[nodiscard]] std::vector<std::string> changed_in_turn() const;
+  [[nodiscard]] bool is_new_in_turn(const std::string& name) const;
   /// How much those changes have added to `changed_bytes`.
   [[nodiscard]] std::size_t turn_bytes() const;
 

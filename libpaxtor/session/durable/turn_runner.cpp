@@ -77,10 +77,16 @@ const char* turn_runner::ordered_work() const {
   if (changed.alarm_ms() != 0 && changed.alarm_ms() != turn_->earlier_alarm_ms)
     return "its set_alarm";
   for (const auto& name : changed.table().changed_in_turn()) {
-    if (name.starts_with(outbox_prefix))
-      return "its run_job, send_durably, request_durably or cancel_request";
     if (read_alarm(changed.table(), name))
       return "its set_alarm";
+    if (!name.starts_with(outbox_prefix))
+      continue;
+    if (changed.table().is_new_in_turn(name))
+      return "its run_job, send_durably or request_durably";
+    // An erase rewrites requests too, and leaves them without a handler.
+    if (const auto message = read_message(changed.table(), name);
+        message && !message->answer_handler.empty())
+      return "its cancel_request";
   }
   return new_actions_.size() > turn_->earlier_actions ? "its after_save" : nullptr;
 }
