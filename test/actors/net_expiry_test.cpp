@@ -34,12 +34,12 @@ TEST_CASE("expiry: links end within the last tenth of their time, and never too 
 TEST_CASE("expiry: a link and its wire end with the certificate, unless that was renewed") {
   const authority ca;
   ca.renew_for(12s);
-  linked_node host{certified_hello("host"), {}, ca.files(), [](net::hub_options& options) {
+  linked_node host{certified_hello("a"), {}, ca.files(), [](net::hub_options& options) {
                      options.boxes.host = options.boxes[net::mailbox::agent];
                    }};
   const auto address = at(host.listen());
-  const linked_node caller{certified_hello("caller"), {{"host", address}}, ca.files()};
-  const auto id = certified_hello("host").node;
+  const linked_node caller{certified_hello("caller"), {{"a", address}}, ca.files()};
+  const auto id = certified_hello("a").node;
   REQUIRE(eventually([&] { return caller.peers->find(id).has_value(); }));
   const auto first_link = caller.peers->all().at(0).link;
   caf::anon_send(caller.hub, net::link_to_atom::value, id.value, net::to_string(address));

@@ -179,7 +179,8 @@ class Keys(Case):
 
 class Switches(Case):
     def run_example(self, *flags: str) -> subprocess.CompletedProcess[str]:
-        return run(self.example, "--paxtor.name=a", f"--paxtor.voters={self.voters}", *flags)
+        return run(self.example, "--paxtor.name=a", f"--paxtor.voters={self.voters}",
+                   f"--paxtor.listen={self.voters.removeprefix('a=')}", *flags)
 
     def test_a_switch_takes_a_value(self) -> None:
         self.assert_fails(self.run_example("--paxtor.memory=off"), "data-dir is missing")
