@@ -1,6 +1,7 @@
 #include "net/caf/durable/promise_catcher.hpp"
 
 #include <atomic>
+#include <iterator>
 #include <mutex>
 #include <utility>
 
@@ -105,8 +106,9 @@ public:
   }
 
   /// CAF's registry keeps whatever a message to another node names, until it ends.
+  [[nodiscard]] bool is_registered() const { return home_system().registry().get(id()) != nullptr; }
   void end_if_registered() {
-    if (home_system().registry().get(id()))
+    if (is_registered())
       cleanup(caf::error{caf::exit_reason::normal}, nullptr);
   }
 
@@ -191,15 +193,21 @@ auto promise_catcher::trap_of(const caf::strong_actor_ptr& handle) -> trap& {
 // -- around a handler -----------------------------------------------------------------------------
 
 caf::strong_actor_ptr promise_catcher::known_trap(const caf::mailbox_element& message) const {
-  const auto known = one_way_traps_.find(message.sender.get());
-  auto found = known != one_way_traps_.end() ? known->second.lock() : nullptr;
-  if (!found || !trap_of(found).is_open)
+  const auto [first, end] = one_way_traps_.equal_range(message.sender.get());
+  if (first == end)
     return nullptr;
+  // In a burst, the newest has not been written to its connection yet.
+  for (const auto& known : {first, std::prev(end)}) {
+    auto found = known->second.lock();
+    if (!found || !trap_of(found).is_open || !trap_of(found).is_registered())
+      continue;
 #if CAF_VERSION_MAJOR < 1
-  if (trap_of(found).behind != message.stages)
-    return nullptr;
+    if (trap_of(found).behind != message.stages)
+      continue;
 #endif
-  return found;
+    return found;
+  }
+  return nullptr;
 }
 
 void promise_catcher::remember(const caf::strong_actor_ptr& one_way_trap) {
@@ -207,10 +215,8 @@ void promise_catcher::remember(const caf::strong_actor_ptr& one_way_trap) {
     std::erase_if(one_way_traps_, [](const auto& known) { return !known.second.lock(); });
     sweeps_at_ = 2 * one_way_traps_.size() + 8;
   }
-  auto& known = one_way_traps_[trap_of(one_way_trap).caller.get()];
-  if (const auto replaced = known.lock())
-    trap_of(replaced).end_if_registered();
-  known.reset(one_way_trap.get());
+  one_way_traps_.emplace(trap_of(one_way_trap).caller.get(),
+                         caf::weak_actor_ptr{one_way_trap.get()});
 }
 
 void promise_catcher::arm(caf::local_actor& self, caf::mailbox_element& message) {

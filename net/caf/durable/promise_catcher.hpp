@@ -52,7 +52,7 @@ private:
   class caught_reply;
 
   [[nodiscard]] static trap& trap_of(const caf::strong_actor_ptr& handle);
-  /// Null if the sender of this one-way message has no trap that fits.
+  /// Null if the sender of this one-way message has no trap to share.
   [[nodiscard]] caf::strong_actor_ptr known_trap(const caf::mailbox_element& message) const;
   void remember(const caf::strong_actor_ptr& one_way_trap);
 
@@ -68,8 +68,8 @@ private:
   /// The memory for the stage.
   [[maybe_unused]] stages spare_stages_;
   /// A one-way message may never be answered, and CAF keeps each trap that another node has seen.
-  /// So the messages of one sender share a trap.
-  std::map<const caf::actor_control_block*, caf::weak_actor_ptr> one_way_traps_;
+  /// So the later messages of its sender share such a trap. By the sender, the oldest first.
+  std::multimap<const caf::actor_control_block*, caf::weak_actor_ptr> one_way_traps_;
   std::size_t sweeps_at_ = 0;
 };
 
