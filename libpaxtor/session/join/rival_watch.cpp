@@ -132,7 +132,7 @@ rival_watch::ruling rival_watch::decide(time_point now, const hello_frame& self,
   if (!gone.empty() && ours.members.size() - gone.size() < ours.majority())
     result.replaced = replaced_text(self, gone);
   for (const auto& [rival, view] : rivals) {
-    if (!view.answered.empty() && result.replaced.empty())
+    if (!view.answered.empty() && result.replaced.empty() && result.superseded.empty())
       result.warnings.push_back(answered_warning(self, rival, view.answered));
     if (view.callers.empty())
       continue;
