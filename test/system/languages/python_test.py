@@ -119,7 +119,10 @@ class Locks(WithVoter):
             for key in ("größe", "42", '["invoice",7]'):
                 done = subprocess.run(["paxtor", "lock", key, "--timeout", "50ms", "--", "true"], capture_output=True)
                 self.assertEqual(done.returncode, 75, done.stderr)
-            self.assert_free(cluster, "42")
+            self.assert_taken(cluster, "42")
+            self.assert_free(cluster, "042")
+            with self.assertRaises(paxtor.Deadlock), cluster.lock("42", timeout=30):
+                pass
 
     def test_semaphores_and_readers(self):
         cluster = self.join()
