@@ -28,7 +28,7 @@ public:
     bool drained = false;
     std::set<seq> applied;
     seq done_below;
-    /// With the number of the last `owner_exited`. An actor that has given back its grants lives on.
+    /// With the number of the last `owner_exited`. An actor that gives back its grants lives on.
     std::map<local_actor_id, seq> ended_owners;
     index last_effect;
   };

@@ -94,7 +94,7 @@ private:
   void ask_unsent();
   void grant(request_id id, token with, std::vector<std::uint32_t> slots);
   void withdraw_if_queued(request_id id, acquire_request& what);
-  /// R11: fails the actor's withdrawn acquires, and frees what the log may grant them. The log frees
+  /// R11: fails the actor's withdrawn acquires, and frees what they may be granted. The log frees
   /// only whole owners. So this does nothing if the actor has or wants anything else, and the
   /// acquires then wait for their answers or for the end of the session.
   void give_back(local_actor_id actor);
