@@ -5,10 +5,11 @@
 #include <string>
 #include <vector>
 
+#include "actors/client/call.hpp"
 #include "actors/http/routes/api.hpp"
 #include "actors/http/server/access.hpp"
 #include "libpaxtor/base/cbor.hpp"
-#include "libpaxtor/session/node/durable/feed_cursor.hpp"
+#include "libpaxtor/registry/cells/recent_erasures.hpp"
 #include "test/actors/http/web.hpp"
 
 namespace http_changes_test {
@@ -44,6 +45,31 @@ void set_state(node& on, const paxtor::key& name, const json& value,
   state.parts["value"] = *paxtor::encode_cbor(value);
   const auto version = old.value.value_or(paxtor::stored_state{}).version;
   REQUIRE(wait<paxtor::save_report>(admin.import_state(self, state, {.if_version = version})).ok());
+}
+
+/// Gives the key one type after another. Each save counts as an erasure of the last type.
+void outrun_memory_of_erasures(node& on, const paxtor::key& name) {
+  namespace registry = paxtor::registry;
+  caf::scoped_actor self{*on.sys};
+  registry::save next;
+  next.kind = paxtor::state_kind::singleton;
+  next.key = paxtor::term::from_canonical(name.text());
+  next.parts["value"] = paxtor::blob{*paxtor::encode_cbor(1)};
+  next.schema = 1;
+  next.by_operator = next.replace = true;
+  const auto send = [&] {
+    return paxtor::detail::call_sender::send(
+      on.api, self, paxtor::detail::make_call(registry::command{next}, {}));
+  };
+  for (std::size_t saves = 0; saves < registry::recent_erasures::max_remembered_erasures + 2;) {
+    std::vector<decltype(send())> batch;
+    while (batch.size() < 256) {
+      next.type = "type" + std::to_string(++saves);
+      batch.push_back(send());
+    }
+    for (auto& request : batch)
+      REQUIRE(answer_of<paxtor::save_report>(request).ok());
+  }
 }
 
 /// Each change as its kind, key and value.
@@ -198,13 +224,8 @@ TEST_CASE("http: the feed comes as pages, and as a stream that resumes") {
 TEST_CASE("http: a feed of one type names no other key, however old its cursor is") {
   web_node a{with_values()};
   set_state(a, "a", 1);
-  const paxtor::registry::feed_filter carts{.type = "cart"};
-  const auto first = get(a.port, "/api/v1/changes?type=cart").json();
-  auto cursor = *paxtor::session::read_cursor(first.at("cursor").get<std::string>(), carts);
-  // As if the voter had restarted since.
-  cursor.position.since = paxtor::index{1};
-  const auto old = paxtor::session::cursor_text(cursor, carts);
-  set_state(a, "secret", 1, "order");
+  const auto old = get(a.port, "/api/v1/changes?type=cart").json().at("cursor").get<std::string>();
+  outrun_memory_of_erasures(a, "secret");
   CHECK(summary_of(get(a.port, "/api/v1/changes?type=cart&after=" + old).json())
         == R"(reset "" null; singleton "a" 1; )");
   // A program may read all keys anyway, so it is spared the copy.
