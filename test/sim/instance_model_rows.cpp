@@ -33,7 +33,7 @@ constexpr std::size_t poison_padding = 7;
 
 /// The handler of such a message answers with an error, in each run.
 bool is_refused_deed(deed_id message) {
-  return message % 3 == 0;
+  return message % 2 == 0;
 }
 
 deed_id deed_of_request(const session::outgoing_message& message) {
@@ -207,7 +207,7 @@ void instance_model::send_request(const std::string& receiver) {
   session::outgoing_message message{is_job ? "work" : receiver,
                                     is_job ? blob{} : blob{"spec"},
                                     value_of_turn(id, is_poison ? poison_padding : 0),
-                                    is_job || random_.chance(70) ? "told" : "",
+                                    is_job || random_.chance(60) ? "told" : "",
                                     std::to_string(id),
                                     owner_.home_.wall_ms()};
   if (!message.answer_handler.empty() && random_.chance(is_poison ? 70 : 30)) {
@@ -372,8 +372,9 @@ session::turn_result instance_model::run_answer(const session::outgoing_message&
   copy.body = value_of_turn(id, 0);
   copy.answer_id = std::to_string(id);
   (void)turns_.rows().keep_refused(copy, "it is unwanted");
-  if (!all_.calm && random_.chance(70))
-    later(draw(random_, 0us, all_.how.hold), [](instance_model& self) { self.obey_operator(); });
+  for (int orders = 0; orders < 2 && !all_.calm && random_.chance(70); ++orders)
+    later(draw(random_, 0us, all_.how.delay_max * 8),
+          [](instance_model& self) { self.obey_operator(); });
   return std::nullopt;
 }
 
@@ -425,6 +426,11 @@ void instance_model::obey_operator() {
              : order.action == order_kind::drop && row.second.is_refused;
   };
   auto messages = draw_messages(order.action == order_kind::erase ? 1 : random_.between(1, 3));
+  // Few messages are refused, and nothing but an order moves them on.
+  auto refused = draw_messages(32);
+  std::erase_if(refused, [](const auto& row) { return !row.second.is_refused; });
+  if (!refused.empty() && random_.chance(70))
+    messages = decltype(messages){*refused.begin()};
   if (const auto first = std::ranges::find_if(messages, erases); first != messages.end())
     messages = decltype(messages){*first};
   for (const auto& [name, message] : messages) {

@@ -262,6 +262,15 @@ TEST_CASE_FIXTURE(post_office, "messages: a refused one stays until it is retrie
   CHECK(contains(succeed({"history", "shop"}), "asked to retry 1 message"));
 }
 
+TEST_CASE_FIXTURE(post_office, "messages: the log tells at once of a receiver's wrong spelling") {
+  ask("stock", {{"add", 1}});
+  ask("shop", {{"to", R"("stock")"}, {"post", "astray"}});
+  std::string log;
+  (void)eventually(in_time, [&] { return contains(log += desk->read_errors(20ms), "wrongly"); });
+  INFO(log);
+  CHECK(contains(log, "a durable message names its receiver wrongly"));
+}
+
 TEST_CASE_FIXTURE(post_office, "messages: one that has run does not run again after an erase") {
   send("shop", "stock", "private");
   await_errors("only after an add");
