@@ -46,7 +46,8 @@ BEGIN {
   drives["proxy_state"] = " session/singleton/name_resolver session/singleton/waiting_messages "
   drives["subscription"] = " session/singleton/subscriber_pause "
   drives["host_actor"] = " session/singleton/host "
-  drives["durable_core"] = " session/durable/pending_timers session/durable/turn_runner session/durable/unknown_data session/durable/waiting_calls "
+  drives["durable_core"] = " session/durable/pending_timers session/durable/turn_runner " \
+                           "session/durable/unknown_data session/durable/waiting_calls "
   drives["durable_waiters"] = " session/durable/once_caller "
   drives["turn_tracer"] = " session/durable/outgoing_message "
   drives["once_relay"] = " session/durable/once_caller session/durable/drawn_keys "
