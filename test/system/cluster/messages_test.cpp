@@ -26,7 +26,8 @@ struct post_office {
   process* desk = nullptr;
   int last_id = 0;
 
-  explicit post_office(const std::string& release = "old") : desk(&add_host("first", release)) {}
+  explicit post_office(const std::string& release = "old", const words& flags = {})
+      : desk(&add_host("first", release, flags)) {}
 
   process& add_host(const std::string& name, const std::string& release, words flags = {}) {
     flags.insert(flags.end(),
@@ -262,11 +263,13 @@ TEST_CASE_FIXTURE(post_office, "messages: a refused one stays until it is retrie
   CHECK(contains(succeed({"history", "shop"}), "asked to retry 1 message"));
 }
 
-TEST_CASE_FIXTURE(post_office, "messages: the log tells at once of a receiver's wrong spelling") {
-  ask("stock", {{"add", 1}});
-  ask("shop", {{"to", R"("stock")"}, {"post", "astray"}});
+TEST_CASE("messages: the log tells at once of a receiver's wrong spelling") {
+  post_office office{"old", {"--log-level", "warn"}};
+  office.ask("stock", {{"add", 1}});
+  office.ask("shop", {{"to", R"("stock")"}, {"post", "astray"}});
   std::string log;
-  (void)eventually(in_time, [&] { return contains(log += desk->read_errors(20ms), "wrongly"); });
+  (void)eventually(in_time,
+                   [&] { return contains(log += office.desk->read_errors(20ms), "wrongly"); });
   INFO(log);
   CHECK(contains(log, "a durable message names its receiver wrongly"));
 }
