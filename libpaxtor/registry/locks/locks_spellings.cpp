@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 
+#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/key_id.hpp"
 #include "libpaxtor/registry/locks/locks.hpp"
 #include "libpaxtor/registry/one_id.hpp"
@@ -14,7 +15,7 @@ namespace paxtor::registry {
 
 lock_map::const_iterator locks::record_of(const term& key) const {
   auto record = locks_.find(key.text());
-  if (record != locks_.end() || level_ < one_id_level)
+  if (record != locks_.end() || level_ < one_id_level || canary("SPELLINGS_ARE_TWO_LOCKS"))
     return record;
   const auto unquoted = bare_spelling(key.text());
   if (unquoted)

@@ -52,7 +52,8 @@ refusal singleton_table::check_writer(const session& from, const registry::save&
 refusal singleton_table::check_cell_type(const resolve& cmd) const {
   const auto* kept = cells_.find(state_kind::singleton, cmd.name);
   if (kept == nullptr)
-    return level_ >= one_id_level ? check_twins(cmd) : refusal{};
+    return level_ >= one_id_level && !canary("TWIN_SINGLETON_STARTS") ? check_twins(cmd)
+                                                                      : refusal{};
   if (kept->type == cmd.spec.type)
     return {};
   return {status::type_mismatch, "its saved state belongs to the type " + kept->type + ", not "
