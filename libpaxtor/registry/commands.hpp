@@ -66,6 +66,9 @@ inline constexpr const char* build_label = "paxtor.build";
 /// R22: a leader of 0.9.0 requires a probe only of hosts with this label. Later ones probe all.
 inline constexpr const char* needs_probe_label = "paxtor.needs-probe";
 
+/// A host of durable types lists this among its types: it reads extended cells.
+inline constexpr const char* extended_cells_tag = "@extended";
+
 /// R22: a host lists a plain type once more with this suffix if the leader may move its instances.
 inline constexpr std::string_view rebalance_tag_suffix = "@paxtor.rebalance";
 [[nodiscard]] inline bool is_rebalance_tag(std::string_view type) {

@@ -106,9 +106,6 @@ struct cell_format {
   bool extended = false;
 };
 
-/// A host lists this among its types if it reads extended cells.
-inline constexpr const char* extended_cells_tag = "@extended";
-
 /// What a part counts towards `max_cell_bytes` and the quota.
 [[nodiscard]] constexpr std::size_t part_size(std::string_view name, std::size_t bytes) {
   return part_overhead + name.size() + bytes;

@@ -6,7 +6,6 @@
 #include <variant>
 
 #include "libpaxtor/base/canary.hpp"
-#include "libpaxtor/registry/durable/cell.hpp"
 #include "libpaxtor/session/join/old_releases.hpp"
 #include "libpaxtor/session/voter/session_ttls.hpp"
 
