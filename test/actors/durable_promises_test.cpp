@@ -278,7 +278,7 @@ TEST_CASE("promises: a delegate answers after a good end, also from another node
     proxy.set_value(caf::actor_cast<caf::actor>(instance->current_sender()));
     return later;
   });
-  caf::send_as(slow, it.cluster.node("v1").cluster().name("a", "thing"), learn);
+  send_as(slow, it.cluster.node("v1").cluster().name("a", "thing"), learn);
   auto reply = it.send([remote = proxy.get_future().get()](actor instance) {
     instance->delegate(remote, int{instance->edit() += 5});
     return instance->quit(), later;
