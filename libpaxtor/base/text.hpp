@@ -43,8 +43,8 @@ result<std::uint64_t> parse_bytes(std::string_view text);
 /// The same for one line of JSON, which keeps its value: all these characters become \uHHHH.
 [[nodiscard]] std::string printable_json(std::string_view json);
 
-/// `text` as one word of a shell's command, for advice that people paste. It is `printable`, and has
-/// quotes only if it needs them.
+/// `text` as one word of a shell's command, for advice that people paste. It is `printable`, and
+/// has quotes only if it needs them.
 [[nodiscard]] std::string shell_word(std::string_view text);
 
 /// `text` without its middle if it is very long. For an error that quotes its input.

@@ -67,9 +67,9 @@ using voter_test = std::function<bool(const std::string& name)>;
 [[nodiscard]] bool may_join(const std::vector<std::string>& names, const std::string& cluster,
                             const voter_test& is_voter);
 
-/// Whether a certificate with these `names_that_count` may speak as this node of this cluster. Each is
-/// a URI, "paxtor://CLUSTER/NODE" ("*" for any cluster; "*" for any node that does not vote), or a
-/// DNS name, whose first part or whole is the node's name. A DNS name makes no standby, and does
+/// Whether a certificate with these `names_that_count` may speak as this node of this cluster. Each
+/// is a URI, "paxtor://CLUSTER/NODE" ("*" for any cluster; "*" for any node that does not vote), or
+/// a DNS name, whose first part or whole is the node's name. A DNS name makes no standby, and does
 /// not count if the URIs name only other clusters. A certificate for NODE also allows clients named
 /// ANY@NODE.
 [[nodiscard]] allowed may_speak_as(const std::vector<std::string>& names,

@@ -14,6 +14,7 @@
 #include <paxtor/durable.hpp>
 #include <paxtor/testing.hpp>
 
+#include "test/actors/caf_help.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace durable_promises_test {
