@@ -17,6 +17,7 @@
 
 #include "libpaxtor/session/durable/receipts.hpp"
 #include "net/caf/durable/content_hash.hpp"
+#include "net/caf/durable/field_outline.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace message_hash_test {
@@ -60,6 +61,16 @@ struct priced {
   int count = 0;
 };
 
+struct trade {
+  line given{};
+  line taken{};
+};
+
+struct reordered_trade {
+  line taken{};
+  line given{};
+};
+
 } // namespace message_hash_test
 
 PAXTOR_MESSAGE(message_hash_test::line, pieces)
@@ -68,6 +79,8 @@ PAXTOR_MESSAGE(message_hash_test::order, count, tags, seats, groups, route, line
 PAXTOR_MESSAGE(message_hash_test::wrapped, more)
 PAXTOR_MESSAGE(message_hash_test::tagged, tags)
 PAXTOR_MESSAGE(message_hash_test::priced, prices, count)
+PAXTOR_MESSAGE(message_hash_test::trade, given, taken)
+PAXTOR_MESSAGE(message_hash_test::reordered_trade, taken, given)
 
 namespace message_hash_test {
 
@@ -243,6 +256,13 @@ TEST_CASE_FIXTURE(desk, "message hash: a receipt of 0.9.0 has the same hash, or 
         == paxtor::net::lasting_digest("message_hash_test::line \x09\xa1\x66pieces\x05"));
   CHECK(hash(1, priced{}).form == old_form("priced", {"prices", "count"}));
   CHECK(hash(1, tagged{}).form != old_form("tagged", {"tags"}));
+}
+
+TEST_CASE("message hash: a build that reorders the fields has the same form") {
+  using paxtor::detail::shape_of;
+  using paxtor::net::field_outline;
+  CHECK(field_outline{shape_of<trade>()}.paths()
+        == field_outline{shape_of<reordered_trade>()}.paths());
 }
 
 TEST_CASE_FIXTURE(desk, "message hash: a retry from another node gets the first reply") {

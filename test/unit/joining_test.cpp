@@ -277,6 +277,13 @@ TEST_CASE("V3: a peer older than 0.9.0 is refused, and both sides hear what to d
   CHECK(node.greeted_by(hello).verdict == hello_verdict::link);
 }
 
+TEST_CASE("L5: a voter hears that its store was rolled back, also from a peer older than 0.9.0") {
+  driven_node node{"abc", used_store()};
+  auto hello = remembering('b', {2, 99});
+  hello.newest_level = 5;
+  CHECK(mentions(node.greeted_by(hello).refusal.why, "restored or rolled back"));
+}
+
 TEST_CASE("V3: a client node waits until a voter of its cluster tells level 6, and says so") {
   driven_node node{"b"};
   auto stranger = hello_from(cluster_id{8}, 'x', "x");
@@ -291,6 +298,17 @@ TEST_CASE("V3: a client node waits until a voter of its cluster tells level 6, a
   (void)node.greeted_by(voter);
   CHECK(node.effect<level_served>());
   CHECK(node.obstacle().empty());
+}
+
+TEST_CASE("V3: the level of a voter without a cluster does not count") {
+  auto store = used_store();
+  store.leases.level = 5;
+  driven_node node{"abc", store};
+  auto outsider = hello_from(older, 'b', "abc");
+  outsider.cluster = {};
+  outsider.level = 6;
+  REQUIRE(node.greeted_by(outsider).verdict == hello_verdict::link);
+  CHECK_FALSE(node.effect<level_served>());
 }
 
 TEST_CASE("V3: a voter blames an old level only when a majority is linked") {

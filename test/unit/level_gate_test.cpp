@@ -170,6 +170,8 @@ TEST_CASE("V3: an agent asks for no session until its cluster has reached level 
   cluster.run(5s);
   CHECK(cluster.members[0].sent.empty());
   cluster.at(0).level_is(cluster.now, registry::oldest_served_level);
+  cluster.settle();
+  CHECK_FALSE(cluster.members[0].sent.empty());
   CHECK(cluster.until([&] { return cluster.at(0).valid(cluster.now); }, 500ms));
 }
 

@@ -117,6 +117,18 @@ TEST_CASE("F3: a node that leaves puts no entry again") {
   CHECK(cluster.logged<registry::put>() == 1);
 }
 
+TEST_CASE("F3: an entry comes back although an earlier owner of its key has ended") {
+  entry_world cluster;
+  cluster.at(0).submit(cluster.now, registry::erase_entry{{}, "workers", key("w")}, {});
+  cluster.settle();
+  cluster.put(0, 2, "2");
+  cluster.exit(0, 1);
+  cluster.settle();
+  cluster.lose_session();
+  cluster.rejoin();
+  CHECK(cluster.value() == "2");
+}
+
 TEST_CASE("F3: an actor whose put has lost owns no entry") {
   entry_world cluster;
   cluster.put(1, 2, "2");

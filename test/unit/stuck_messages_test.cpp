@@ -276,6 +276,18 @@ struct pair_world : host_world {
     command.by_operator = true;
     REQUIRE(ask(command).code == registry::status::ok);
   }
+  void import_state(const std::string& name, const stored_state& exported) {
+    auto cell = registry::cell_of(exported);
+    session::mark_as_imported(cell.parts);
+    save_as_operator(name, {.from = {},
+                            .key = {},
+                            .replace = true,
+                            .parts = cell.parts,
+                            .schema = cell.schema,
+                            .type = exported.type,
+                            .spec = blob{exported.spec},
+                            .extension = cell.extension});
+  }
   /// No row of a message is left on either side.
   [[nodiscard]] bool is_tidy() const { return !stored("a").extended && !stored("b").extended; }
 
@@ -590,16 +602,7 @@ TEST_CASE_FIXTURE(pair_world, "C17: an imported sender does not hear that a requ
   const auto exported = stored("a");
   exchange();
   REQUIRE(is_tidy());
-  auto cell = registry::cell_of(exported);
-  session::mark_as_imported(cell.parts);
-  save_as_operator("a", {.from = {},
-                         .key = {},
-                         .replace = true,
-                         .parts = cell.parts,
-                         .schema = cell.schema,
-                         .type = exported.type,
-                         .spec = blob{exported.spec},
-                         .extension = cell.extension});
+  import_state("a", exported);
   now_ms += 1000;
   run("a");
   a.restart();
@@ -1533,6 +1536,31 @@ TEST_CASE_FIXTURE(refusing_world, "C22: a drop erases a refused message, and new
   a.save();
   CHECK(a.tries.empty());
   CHECK(is_tidy());
+}
+
+TEST_CASE_FIXTURE(refusing_world, "C22: a cause goes with the last message that has it") {
+  a.send_one_way("no1");
+  drain();
+  const auto drop_first = order_for_all(message_order::kind::drop);
+  b.error = "out of stock";
+  a.send_one_way("no2");
+  drain();
+  REQUIRE(registry::causes_in(stored("a").stuck).size() == 2);
+  (void)a.turns->on_order(drop_first);
+  drain();
+  CHECK(registry::causes_in(stored("a").stuck) == texts{"its receiver refused it: out of stock"});
+}
+
+TEST_CASE_FIXTURE(refusing_world, "C22: a refusal ends the doubt about an imported message") {
+  a.send_one_way("no");
+  a.save();
+  import_state("a", stored("a"));
+  run("a");
+  a.restart();
+  REQUIRE(a.saved_messages().begin()->second.is_imported);
+  drain();
+  REQUIRE(refused() == texts{"no"});
+  CHECK_FALSE(a.saved_messages().begin()->second.is_imported);
 }
 
 TEST_CASE_FIXTURE(refusing_world, "C22: a request, and a message that is dropped, are not kept") {

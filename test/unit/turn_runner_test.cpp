@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -17,6 +18,7 @@
 
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/base/quoted_keys.hpp"
+#include "libpaxtor/session/durable/promised_replies.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
 #include "test/unit/turn_world.hpp"
 
@@ -28,6 +30,8 @@ using namespace std::chrono_literals;
 using session::answer_use;
 using session::call_refusal;
 using session::call_result;
+using session::promised_replies;
+using session::promised_reply;
 using session::reply_id;
 using session::turn_cause;
 using session::turn_failure;
@@ -525,6 +529,63 @@ TEST_CASE_FIXTURE(turn_world, "C14: a clock that is set back does not prolong a 
   now -= 100 * hour;
   save_all();
   CHECK(turns->next_wake_ms() == now + 10);
+}
+
+TEST_CASE_FIXTURE(turn_world, "C16: a turn at its limit may erase its key, unless requests wait") {
+  bool has_request = false;
+  SUBCASE("no request") {}
+  SUBCASE("a request") {
+    has_request = true;
+    queue(false);
+    save_all();
+  }
+  (void)call({}, [&] {
+    auto& rows = turns->rows();
+    turns->on_change();
+    std::uint64_t row = 0;
+    for (const std::size_t size : {100'000U, 1000U, 1U})
+      while (rows.put(*session::name_of_row("m", row), blob{std::string(size, 'x')}).why.empty())
+        ++row;
+    // The limit does not refuse a tag.
+    REQUIRE(rows.set_tag(std::string(60, 't')).why.empty());
+    REQUIRE(rows.table().turn_bytes() > session::max_turn_bytes);
+    CHECK(rows.check_erase().why.empty() == !has_request);
+    return turn_result{};
+  });
+}
+
+// -- promised replies -----------------------------------------------------------------------------
+
+namespace {
+
+struct played_reply final : promised_reply {
+  void send(fate /*outcome*/) override {}
+};
+
+} // namespace
+
+TEST_CASE("C4: a turn that is undone leaves the promised reply of the turn before it") {
+  promised_replies promises;
+  for (int turn = 0; turn < 2; ++turn) {
+    promises.begin_turn();
+    REQUIRE(promises.add(std::make_unique<played_reply>(), true).empty());
+  }
+  promises.undo_turn();
+  const auto replies = promises.take();
+  REQUIRE(replies.size() == 2);
+  CHECK(replies[0].outcome == promised_reply::fate::stands);
+  CHECK(replies[1].outcome == promised_reply::fate::undone);
+}
+
+TEST_CASE("C4: a delegate's reply after the end leaves at once, and stands only if all is saved") {
+  for (const bool is_saved : {false, true}) {
+    promised_replies promises;
+    REQUIRE(promises.end(is_saved).empty());
+    const auto replies = promises.add(std::make_unique<played_reply>(), false);
+    REQUIRE(replies.size() == 1);
+    CHECK(replies[0].outcome
+          == (is_saved ? promised_reply::fate::stands : promised_reply::fate::unsaved));
+  }
 }
 
 // -- schemas --------------------------------------------------------------------------------------
