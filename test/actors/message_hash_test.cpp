@@ -107,11 +107,51 @@ bool inspect(Inspector& f, booking& x) {
 }
 #endif
 
+using price_list = std::map<std::string, int>;
+
+/// Stands for one struct in several builds: it writes the member that `build` names.
+struct evolving {
+  int build = 0;
+  std::vector<int> plain{1, 2};
+  std::vector<std::pair<int, int>> grown{{1, 0}, {2, 0}};
+  std::vector<std::pair<bool, int>> flagged{{true, 1}};
+  std::vector<std::pair<bool, std::pair<int, int>>> flagged_grown{{true, {1, 0}}};
+  std::vector<line> named{line{}};
+  std::vector<priced> renamed{priced{}};
+};
+
+#if CAF_VERSION_MAJOR < 1
+template <class Inspector>
+typename Inspector::result_type inspect(Inspector& f, evolving& x) {
+  const auto write = [&](auto& member) { return f(member); };
+#else
+template <class Inspector>
+bool inspect(Inspector& f, evolving& x) {
+  const auto write = [&](auto& member) { return f.object(x).fields(f.field("items", member)); };
+#endif
+  switch (x.build) {
+    case 0:
+      return write(x.plain);
+    case 1:
+      return write(x.grown);
+    case 2:
+      return write(x.flagged);
+    case 3:
+      return write(x.flagged_grown);
+    case 4:
+      return write(x.named);
+    default:
+      return write(x.renamed);
+  }
+}
+
 } // namespace message_hash_test
 
 #if CAF_VERSION_MAJOR >= 1
 PAXTOR_TYPE_NUMBER(message_hash_test::booking)
 PAXTOR_TYPE_NUMBER(message_hash_test::words)
+PAXTOR_TYPE_NUMBER(message_hash_test::price_list)
+PAXTOR_TYPE_NUMBER(message_hash_test::evolving)
 #endif
 
 namespace message_hash_test {
@@ -130,6 +170,8 @@ void configure_desk(caf::actor_system_config& config, paxtor::node_options& opti
 #if CAF_VERSION_MAJOR < 1
   config.add_message_type<booking>("booking");
   config.add_message_type<words>("words");
+  config.add_message_type<price_list>("price_list");
+  config.add_message_type<evolving>("evolving");
 #endif
   if (options.name == "n1")
     paxtor::add_durable_type(config, "desk", order_desk);
@@ -238,6 +280,30 @@ TEST_CASE_FIXTURE(desk, "message hash: one build refuses other values of a type 
     for (const auto& second : all)
       CHECK(refusals(first, second).first == (&first != &second));
   CHECK(refusals(words{"a", "b"}, words{"a", "c"}).first);
+}
+
+TEST_CASE_FIXTURE(desk, "message hash: every build refuses other values in the same layout") {
+  const std::pair both{true, true};
+  CHECK((refusals(price_list{{"alice", 5}}, price_list{{"bob", 5}}) == both));
+  CHECK((refusals(price_list{{"alice", 5}}, price_list{{"alice", 5}, {"bob", 5}}) == both));
+  CHECK((refusals(words{"a"}, words{"b"}) == both));
+  CHECK((refusals(words{"a", "b"}, words{"a", "b", "c"}) == both));
+  CHECK((refusals(booking{.from = 1}, booking{.to = 1}) == both));
+  CHECK((refusals(booking{.route = {1, 2}}, booking{.route = {2, 1}}) == both));
+  CHECK(
+    (refusals(booking{.seats = {{1, 10}, {2, 20}}}, booking{.seats = {{1, 20}, {2, 10}}}) == both));
+}
+
+TEST_CASE_FIXTURE(desk, "message hash: no build refuses a retry with other buckets or fields") {
+  const auto few = words_of({1, 2, 14, 27});
+  auto many = few;
+  many.rehash(97);
+  CHECK((refusals(few, many) == std::pair{false, false}));
+  for (int before = 0; before < 6; ++before)
+    for (int after = 0; after < 6; ++after)
+      CHECK_FALSE(refusals(evolving{.build = before}, evolving{.build = after}).second);
+  // The receipts of 0.9.0 have no form for a container.
+  CHECK_FALSE((request_hash{.build = 1, .content = 7}.contradicts(hash(3, few))));
 }
 
 TEST_CASE_FIXTURE(desk, "message hash: a receipt of 0.9.0 has the same hash, or another form") {

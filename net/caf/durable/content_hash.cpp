@@ -110,20 +110,29 @@ bool survives_reading(caf::actor_system& sys, const content& message, std::size_
   }
 }
 
-std::string orderless_text(const content& message, std::size_t index) {
-  try {
-    return std::to_string(orderless_hash(message, index));
-  } catch (...) {
-    return {};
-  }
-}
-
 struct comparable_element {
   /// The same for equal values.
   std::string bytes{};
   /// As `field_outline::paths`. None: another build may have other bytes for an equal value.
   std::optional<std::set<std::uint64_t>> paths = std::set<std::uint64_t>{};
 };
+
+/// For a type whose fields have no known names: a container, or a struct with `inspect`.
+comparable_element comparable_by_layout(const content& message, std::size_t index,
+                                        const std::string& bytes, bool keeps_order) {
+  comparable_element made{keeps_order ? bytes : std::string{}, std::nullopt};
+  try {
+    const auto [hash, layout] = orderless_hash(message, index);
+    if (!keeps_order)
+      made.bytes = std::to_string(hash);
+    // Another build may have an unordered container in the place of an ordered one.
+    if (layout && is_user_type(message, index))
+      made.paths = std::set{lasting_digest(std::to_string(*layout) + (keeps_order ? "" : " sum"))};
+    return made;
+  } catch (...) {
+    return made;
+  }
+}
 
 comparable_element comparable(caf::actor_system& sys, const content& message, std::size_t index) {
   const auto bytes = bytes_of_element(message, index);
@@ -138,7 +147,7 @@ comparable_element comparable(caf::actor_system& sys, const content& message, st
   const auto keeps_order = [&] { return survives_reading(sys, message, index, *bytes); };
   const auto* shape = shape_of_element(message, index);
   if (shape == nullptr)
-    return {keeps_order() ? *bytes : orderless_text(message, index), std::nullopt};
+    return comparable_by_layout(message, index, *bytes, keeps_order());
   field_outline outline{*shape};
   if (outline.has_fixed_order())
     return {*bytes, outline.paths()};

@@ -19,9 +19,10 @@ namespace paxtor::net {
 struct message_hashes {
   /// Compare it only with one that was made with the same `build_hash`.
   std::uint64_t content = 0;
-  /// Covers the version of CAF, and the names of structs and their fields. A struct that has gained
-  /// a field thus has another form. It is even. 0: the message has no `lasting` hash, because a
-  /// user's type in it is neither empty nor a PAXTOR_MESSAGE.
+  /// Covers the version of CAF, and the names of structs and their fields, or else the types of
+  /// their values. A struct that has gained a field thus has another form. It is even. 0: the
+  /// message has no `lasting` hash, because it has another message in it, or a user's type that has
+  /// an actor handle or cannot be serialized.
   std::uint32_t form = 0;
   /// All builds agree on it, if they find the same form. Receipts store both. So a release that
   /// computes another `lasting` for a message must also give that message another `form`.
