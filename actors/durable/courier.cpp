@@ -385,7 +385,11 @@ auto courier::run_message(const session::delivery::message& message)
     auto reply = core_->call_handler(values, &key);
     if (!reply)
       return session::turn_failure{session::turn_failure::kind::no_handler, reply.why()};
-    const auto answer = answer_or_error(reply.take());
+    auto returned = reply.take();
+    // A handler that has made a promise, or delegated, has taken the message: no retry may run it.
+    if (!returned && message.answer == session::answer_use::unwanted)
+      return session::message_answer{blob{}};
+    const auto answer = answer_or_error(std::move(returned));
     const auto error = error_in_answer(answer);
     if (message.answer != session::answer_use::unwanted)
       return session::message_answer{pack_verified(answer), static_cast<bool>(error)};

@@ -28,8 +28,13 @@ caf::behavior make_courier(paxtor::durable<int>* self) {
       self->send_durably(receiver, caf::add_atom_v);
       return true;
     },
-    [](const std::string& answer) -> caf::result<std::string> {
+    [self](const std::string& answer) -> caf::result<std::string> {
       ++courier_runs;
+      if (answer == "promise") {
+        auto promise = self->make_response_promise<std::string>();
+        promise.deliver(answer);
+        return promise;
+      }
       if (answer == "error")
         return paxtor::make_app_error("closed", "the account is closed");
       if (answer == "large error")
@@ -58,6 +63,9 @@ TEST_CASE("refused messages: any error keeps a one-way message, and no value doe
   SUBCASE("a value") {
     answer = "value";
   }
+  SUBCASE("a promise") {
+    answer = "promise";
+  }
   courier_runs = 0;
   test_cluster cluster{{.voters = 1, .nodes = 0, .configure = add_courier}};
   auto& node = cluster.node("v1");
@@ -67,7 +75,7 @@ TEST_CASE("refused messages: any error keeps a one-way message, and no value doe
   const caf::scoped_actor self{node.system()};
   const paxtor::admin admin{node.cluster()};
   paxtor::stored_state saved;
-  const std::size_t kept = answer == "value" ? 0 : 1;
+  const std::size_t kept = answer.ends_with("error") ? 1 : 0;
   cluster.wait_until("the other messages are gone", [&] {
     saved = wait<std::optional<paxtor::stored_state>>(
               admin.get_state(self, paxtor::state_kind::singleton, "sender"))
