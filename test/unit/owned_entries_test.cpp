@@ -139,6 +139,21 @@ TEST_CASE("F3: an actor whose put has lost owns no entry") {
   CHECK(cluster.notices<fence>(1).empty());
 }
 
+TEST_CASE("F3: only its owner is told that an entry has the value that it has put") {
+  entry_world cluster;
+  CHECK(cluster.ended<replied>(0, cluster.put(0, 1, "1")));
+  CHECK(cluster.ended<replied>(1, cluster.put(1, 2, "2")));
+  for (const std::size_t node : {0U, 1U}) {
+    const auto refusal = cluster.ended<failed>(node, cluster.put(node, 3, "1"));
+    REQUIRE(refusal);
+    CHECK(refusal->code == errc::conflict);
+  }
+  cluster.exit(0, 1);
+  cluster.settle();
+  CHECK(cluster.ended<replied>(1, cluster.put(1, 3, "1")));
+  CHECK(cluster.value() == "1");
+}
+
 TEST_CASE("F3: an owner whose key was taken meanwhile is stopped") {
   entry_world cluster;
   cluster.lose_session();

@@ -441,7 +441,11 @@ void agent_requests::answered(request_id id, const registry::command& was,
   const auto* asked = table_.find(id);
   if (asked == nullptr)
     return; // It has its outcome, or it was a report that nobody waits for.
-  if (what.code == registry::status::ok)
+  if (const auto* put = std::get_if<registry::put>(&was); put && entries_.seems_to_win(*put, what))
+    table_.fail(id, errc::conflict,
+                "the entry has this value, but is not this actor's, as after a restart whose "
+                "earlier owner has not expired yet: put it again when it is gone");
+  else if (what.code == registry::status::ok)
     table_.reply(id, registry::reply_of(was, what));
   else if (registry::must_send_again(was, what))
     queue(id, *asked); // Its owner lives: else owner_ended had failed the request.

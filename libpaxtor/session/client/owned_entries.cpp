@@ -26,6 +26,14 @@ void owned_entries::on_put(request_id id, const registry::put& put, const regist
     by_owner_[put.owning_actor()].insert(name);
 }
 
+bool owned_entries::seems_to_win(const registry::put& put, const registry::answer& reply) const {
+  if (!put.owner || reply.code != registry::status::ok || reply.grant.valid()
+      || reply.value != put.value)
+    return false;
+  const auto known = entries_.find({put.bucket, put.key});
+  return known == entries_.end() || known->second.owner != put.owning_actor();
+}
+
 void owned_entries::finish_restore(request_id id, const registry::put& put,
                                    const registry::answer& reply) {
   const auto owner = restores_.find(put.owning_actor());

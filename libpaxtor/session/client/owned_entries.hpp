@@ -28,6 +28,10 @@ public:
   void on_erase(const registry::erase_entry& erase, const registry::answer& reply);
   void on_owner_ended(local_actor_id owner);
 
+  /// Whether the put looks as if it had won, because the entry has its value, but the entry is not
+  /// its owner's. Such an entry can end at any time. REQUIRES: `on_put` has seen the answer.
+  [[nodiscard]] bool seems_to_win(const registry::put& put, const registry::answer& reply) const;
+
   /// Queues a put for each entry. REQUIRES: the session is lost, and its commands are gone.
   void restore_all();
   /// True while such a put of this owner has no answer.
