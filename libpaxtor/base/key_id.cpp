@@ -87,7 +87,7 @@ std::string respell(std::string_view key, const std::vector<key_value>& values,
   return result += key.substr(copied);
 }
 
-/// The string, array or object whose canonical text the string `key` holds, if there is one.
+/// The string, array or object whose JSON text the string `key` holds, if there is one.
 std::optional<std::string> key_in_string(std::string_view key) {
   if (!key.starts_with("\"[") && !key.starts_with("\"{") && !key.starts_with("\"\\\""))
     return std::nullopt;
@@ -96,9 +96,9 @@ std::optional<std::string> key_in_string(std::string_view key) {
   if (content == nullptr)
     return std::nullopt;
   const auto inner = term::parse(*content);
-  if (!inner || inner->text() != *content)
+  if (!inner)
     return std::nullopt;
-  return key_in_string(*content).value_or(*content);
+  return key_in_string(inner->text()).value_or(inner->text());
 }
 
 } // namespace

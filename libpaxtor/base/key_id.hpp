@@ -5,7 +5,7 @@
 /// it as a string, so `42` and `"42"` must not name two things.
 ///
 /// Two keys spell one id if they differ only in the quotes around numbers, `true`, `false` and
-/// `null`, at any depth. A string that holds the canonical text of a key spells that key's id too.
+/// `null`, at any depth. A string that holds the JSON text of a key spells that key's id too.
 /// Log entries are applied by these functions, so their results must never change.
 
 #include <cstddef>
