@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/base/text.hpp"
 
 namespace paxtor::net {
@@ -243,6 +244,9 @@ std::vector<std::string> names_in(const X509* certificate) {
     const auto* text = static_cast<const ASN1_STRING*>(value);
     result.emplace_back(reinterpret_cast<const char*>(ASN1_STRING_get0_data(text)),
                         static_cast<std::size_t>(ASN1_STRING_length(text)));
+    // RFC 5280: a scheme is the same in capitals.
+    if (const auto scheme = result.back().find(':'); kind == GEN_URI && scheme != std::string::npos)
+      result.back().replace(0, scheme, ascii_lower(result.back().substr(0, scheme)));
   }
   return result;
 }

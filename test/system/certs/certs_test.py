@@ -465,7 +465,8 @@ class Readers(Case):
         Path("stranger").mkdir()
         write("stranger/ca.pem", read("certs/ca.pem"))
         for names in ("URI:spiffe://company.test/printer", "URI:paxtor-reader://other-cluster/watcher",
-                      "URI:paxtor://other-cluster/a,DNS:a.example.com", "DNS:printer.example.com"):
+                      "URI:paxtor://other-cluster/a,DNS:a.example.com", "URI:PAXTOR://other/a,DNS:a.example.com",
+                      "DNS:printer.example.com"):
             write("stranger/node.pem", read(sign("other", f"subjectAltName={names}")))
             write("stranger/node.key", read("other.key"))
             for path in ("/", "/metrics", "/readyz", "/api/v1/cluster", "/api/v1/entries/prices", "/api/v1/events"):
