@@ -241,6 +241,17 @@ TEST_CASE_FIXTURE(desk, "message hash: the order in which a container was filled
   });
 }
 
+TEST_CASE_FIXTURE(desk, "message hash: one build compares a message or an error within another") {
+  const auto wrapped = [](int value) { return caf::make_message(caf::make_message(value), 1); };
+  CHECK(refusals(wrapped(2), wrapped(3)).first);
+  CHECK((refusals(wrapped(2), wrapped(2)) == std::pair{false, false}));
+  const auto error = [](const char* text) {
+    return paxtor::make_error(paxtor::errc::invalid, text);
+  };
+  CHECK(refusals(error("a"), error("b")).first);
+  CHECK((refusals(error("a"), error("a")) == std::pair{false, false}));
+}
+
 TEST_CASE_FIXTURE(desk, "message hash: every build refuses other values in the same fields") {
   const std::vector<order> all{{},
                                {.count = 1},
@@ -280,6 +291,17 @@ TEST_CASE_FIXTURE(desk, "message hash: one build refuses other values of a type 
     for (const auto& second : all)
       CHECK(refusals(first, second).first == (&first != &second));
   CHECK(refusals(words{"a", "b"}, words{"a", "c"}).first);
+}
+
+TEST_CASE_FIXTURE(desk, "message hash: one build compares a message or an error within another") {
+  const auto wrapped = [](int value) { return caf::make_message(caf::make_message(value), 1); };
+  CHECK(refusals(wrapped(2), wrapped(3)).first);
+  CHECK((refusals(wrapped(2), wrapped(2)) == std::pair{false, false}));
+  const auto error = [](const char* text) {
+    return paxtor::make_error(paxtor::errc::invalid, text);
+  };
+  CHECK(refusals(error("a"), error("b")).first);
+  CHECK((refusals(error("a"), error("a")) == std::pair{false, false}));
 }
 
 TEST_CASE_FIXTURE(desk, "message hash: every build refuses other values in the same layout") {

@@ -135,6 +135,21 @@ comparable_element comparable_by_layout(const content& message, std::size_t inde
 }
 
 comparable_element comparable(caf::actor_system& sys, const content& message, std::size_t index) {
+#if CAF_VERSION_MAJOR < 1
+  // Without an actor system, CAF writes nothing of a message within this one.
+  const auto text_of = [&sys](const caf::message& inner) {
+    return inner.empty() ? std::string{}
+                         : std::to_string(hashes_of(sys, inner.content(), 0).content);
+  };
+  if (message.match_element<caf::message>(index))
+    return {text_of(message.get_as<caf::message>(index)), std::nullopt};
+  if (message.match_element<caf::error>(index)) {
+    const auto& error = message.get_as<caf::error>(index);
+    return {error ? text_of(caf::make_message(error.category(), error.code(), error.context()))
+                  : std::string{},
+            std::nullopt};
+  }
+#endif
   const auto bytes = bytes_of_element(message, index);
   // Another message within this one may have structs too.
   const bool may_have_structs = is_user_type(message, index)
