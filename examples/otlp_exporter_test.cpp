@@ -108,7 +108,7 @@ TEST_CASE("spans that a file does not take count as dropped") {
 }
 
 TEST_CASE("a collector that has hung up does not end the process") {
-  REQUIRE(std::signal(SIGPIPE, SIG_DFL) != SIG_ERR);
+  REQUIRE((std::signal(SIGPIPE, SIG_DFL) != SIG_ERR));
   std::array<int, 2> ends{};
   REQUIRE(pipe(ends.data()) == 0);
   close(ends[0]);

@@ -103,7 +103,7 @@ private:
   /// A request whose handler does not return its reply.
   struct promise {
     /// Empty: its caller has been told.
-    durable_model::reply answer;
+    durable_model::reply answer{};
     std::uint64_t asked = 0;
     /// What it tells, once it is delivered or delegated.
     std::optional<turn_id> state{};

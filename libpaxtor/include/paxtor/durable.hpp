@@ -307,7 +307,9 @@ public:
   void unbecome() = delete;
   void set_default_handler(const auto&) = delete;
 
-  [[nodiscard]] const char* name() const override { return "paxtor.durable"; }
+  [[nodiscard]] const char* name() const override {
+    return "paxtor.durable";
+  }
   [[nodiscard]] std::set<std::string> message_types() const override;
   void on_exit() final;
 

@@ -39,7 +39,9 @@ concept owns_items = is_std_array<T> || requires(const T& items) {
 };
 
 template <class T>
-concept is_complete_class = std::is_class_v<T> && sizeof(T) > 0;
+concept is_complete_class = std::is_class_v<T> && requires {
+  sizeof(T);
+};
 
 template <class... Parts>
 struct part_types {};
@@ -89,7 +91,7 @@ struct enum_finder {
     else if constexpr (std::is_array_v<T>)
       return finds<std::remove_extent_t<T>>();
     else if constexpr (!is_complete_class<T>)
-      return false;
+      return false; // NOLINT(bugprone-branch-clone): the next conditions need a complete class
     else if constexpr (Depth == 0)
       return true;
     else if constexpr (named_message<T>)

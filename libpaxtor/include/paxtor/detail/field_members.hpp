@@ -124,9 +124,11 @@ template <class T, std::size_t Fields = 0>
 struct base_with_fields {
   template <class U>
   static constexpr bool accepts() {
-    if constexpr (!std::is_class_v<U> || std::is_same_v<U, T>)
-      return false;
-    else if constexpr (requires { requires sizeof(U) > 0 && std::is_base_of_v<U, T>; })
+    if constexpr (requires {
+                    requires std::is_class_v<U> && !std::is_same_v<U, T>;
+                    sizeof(U);
+                    requires std::is_base_of_v<U, T>;
+                  })
       return Fields == 0 || least_fields<U>() >= Fields;
     else
       return false;
@@ -178,6 +180,7 @@ constexpr std::size_t least_fields() {
 /// base, an anonymous union, or a member that has not been counted.
 template <class T>
 constexpr bool has_visitable_members() {
+  // NOLINTNEXTLINE(bugprone-branch-clone): the second condition needs a class
   if constexpr (!std::is_class_v<T> || requires { std::tuple_size<T>::value; }) {
     return false;
   } else if constexpr (!std::is_aggregate_v<T>) {

@@ -79,6 +79,7 @@ field_shape make_shape() {
     return shape;
   } else if constexpr (is_plain_field<T>()) {
     return {};
+    // NOLINTNEXTLINE(bugprone-branch-clone): a type's own conversion comes before its layout
   } else if constexpr (!json_probe::has_default_serializer<T> || json_probe::has_own_to_json<T>) {
     return {kind::opaque};
   } else if constexpr (is_tuple_field<T>) {
