@@ -333,7 +333,7 @@ TEST_CASE_FIXTURE(followed_cluster, "mirror: it equals an export after kills und
     caf::scoped_actor self{host->system()};
     for (; !stop.stop_requested(); ++steps) {
       const int step = steps;
-      const auto name = step % 7 < 4 ? json(step % 7) : json(std::to_string(step % 7 - 4));
+      const auto name = step % 7 < 4 ? json(step % 7) : json(std::to_string(step % 7));
       host->api()
         .request_once(self, host->api().name(name, "ledger"), in_time, caf::put_atom_v, step)
         .receive([](bool) {}, [](const caf::error& why) { FAIL_CHECK(paxtor::describe(why)); });

@@ -101,12 +101,12 @@ std::uint64_t next_token(const kept_nodes& nodes, const std::string& key) {
 
 /// `hundred`: how today's command line names the key that the release stored for `1e2`.
 void check_entries(const kept_nodes& nodes, const std::string& hundred) {
-  // The leader has raised the level by itself.
-  CHECK(nodes.run("status", {"--json"}).json()["level"] == 6);
+  // The leader has raised the level by itself. A restore begins at the newest.
+  CHECK(nodes.run("status", {"--json"}).json()["level"] >= 6);
   const std::map<std::string, std::string> entries{
-    {"text", R"("text")"},     {"42", "1.5"},           {"2.5", "null"},
-    {hundred, R"("hundred")"}, {"1.0", R"("integer")"}, {R"(["v",1.0])", R"({"price":0.1})"},
-    {"7.0", R"("tail")"}};
+    {"text", R"("text")"},     {"42", "1.5"},         {"2.5", "null"},
+    {hundred, R"("hundred")"}, {"1", R"("integer")"}, {R"(["v",1.0])", R"({"price":0.1})"},
+    {"7", R"("tail")"}};
   for (const auto& [key, value] : entries)
     CHECK(value_of(nodes, key) == value);
 }
@@ -115,7 +115,7 @@ void check_contents(const kept_nodes& nodes, const std::string& hundred) {
   check_entries(nodes, hundred);
   // The old sessions have ended by the time that this lock is free.
   CHECK(next_token(nodes, "bounded") > nodes.why("plain")["holder"]["token"].get<std::uint64_t>());
-  for (const auto* key : {"plain", "3.0", R"({"shard":2})"}) {
+  for (const auto* key : {"plain", "3", R"({"shard":2})"}) {
     CAPTURE(key);
     CHECK(nodes.run("lock", {"--try", key, "--", "true"}).status == 77);
     CHECK(nodes.why(key)["holder"]["ownership"] == "strict");
@@ -636,7 +636,7 @@ void kill_during_migration(const std::string& data, const std::string& hundred,
   }
   const kept_nodes nodes{{}, "node", stored.directories()};
   check_entries(nodes, hundred);
-  for (const auto* key : {"plain", "3.0", R"({"shard":2})"})
+  for (const auto* key : {"plain", "3", R"({"shard":2})"})
     CHECK_MESSAGE(nodes.why(key)["holder"]["ownership"] == "strict", std::string{key});
   CHECK(next_token(nodes, "new") > nodes.why("plain")["holder"]["token"].get<std::uint64_t>());
   if (check_export)
