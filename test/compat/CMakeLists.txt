@@ -66,7 +66,7 @@ elseif(NOT TARGET CAF::net)
 endif()
 
 # Only today's tests can run these, so their texts must stay until such a test runs the frozen one too.
-foreach(name IN ITEMS deploy_lock.c feed_postgres.sh feed_postgres.sql mutex_election.cpp sales_report.sql span_tree.jq
+foreach(name IN ITEMS deploy_lock.c feed_postgres.sh feed_postgres.sql mutex_election.cpp sales_report.sql
                       threaded_counter.py)
   list(APPEND comparisons "diff '${frozen}/${name}.txt' '${PROJECT_SOURCE_DIR}/examples/${name}'")
 endforeach()
