@@ -42,7 +42,7 @@ string(REGEX MATCHALL "undefined (reference to .|symbol: )[a-z_:]+(<tag>)?" miss
 list(TRANSFORM missing REPLACE ".*:" "")
 list(REMOVE_DUPLICATES missing)
 list(SORT missing)
-set(wanted counters get_call load_call of parse_into put_call register_durable_type save_call to_json)
+set(wanted check_range counters get_call load_call of parse_into put_call register_durable_type save_call to_json)
 list(TRANSFORM wanted APPEND "<tag>")
 if(NOT missing STREQUAL wanted)
   message(FATAL_ERROR "json_abi: the linker should miss ${wanted}, but misses ${missing}:\n${output}")
