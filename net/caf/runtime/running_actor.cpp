@@ -8,6 +8,7 @@
 #include <poll.h>
 #include <pthread.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 
 #include <caf/actor_system.hpp>
 #include <caf/actor_system_config.hpp>
@@ -84,6 +85,9 @@ void add_signal_stack() {
   stack_t stack{};
   // A sanitizer or another hook may have set one.
   if (::sigaltstack(nullptr, &stack) != 0 || (stack.ss_flags & SS_DISABLE) == 0)
+    return;
+  // Under a small `ulimit -v`, these stacks would take what the heap and the guardian's start need.
+  if (rlimit room{}; ::getrlimit(RLIMIT_AS, &room) == 0 && room.rlim_cur < 256 * signal_stack_bytes)
     return;
   stack.ss_sp = ::mmap(nullptr, signal_stack_bytes, PROT_READ | PROT_WRITE,
                        MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
