@@ -22,6 +22,7 @@
 
 #include "libpaxtor/base/cbor.hpp"
 #include "libpaxtor/base/json_order.hpp"
+#include "libpaxtor/base/random.hpp"
 #include "net/caf/bytes/counting_serializer.hpp"
 
 namespace paxtor::net {
@@ -111,16 +112,8 @@ private:
     std::size_t items;
   };
 
-  /// The finalizer of SplitMix64.
-  static std::uint64_t mix(std::uint64_t bits) {
-    bits += 0x9e3779b97f4a7c15U;
-    bits = (bits ^ bits >> 30U) * 0xbf58476d1ce4e5b9U;
-    bits = (bits ^ bits >> 27U) * 0x94d049bb133111ebU;
-    return bits ^ bits >> 31U;
-  }
-
   static std::uint64_t chain(std::uint64_t before, std::uint64_t next) {
-    return mix(mix(before) ^ next);
+    return generator{generator{before}.next() ^ next}.next();
   }
 
   static std::uint64_t fold(std::uint64_t hash, const auto& all) {
