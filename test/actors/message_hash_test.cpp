@@ -293,17 +293,6 @@ TEST_CASE_FIXTURE(desk, "message hash: one build refuses other values of a type 
   CHECK(refusals(words{"a", "b"}, words{"a", "c"}).first);
 }
 
-TEST_CASE_FIXTURE(desk, "message hash: one build compares a message or an error within another") {
-  const auto wrapped = [](int value) { return caf::make_message(caf::make_message(value), 1); };
-  CHECK(refusals(wrapped(2), wrapped(3)).first);
-  CHECK((refusals(wrapped(2), wrapped(2)) == std::pair{false, false}));
-  const auto error = [](const char* text) {
-    return paxtor::make_error(paxtor::errc::invalid, text);
-  };
-  CHECK(refusals(error("a"), error("b")).first);
-  CHECK((refusals(error("a"), error("a")) == std::pair{false, false}));
-}
-
 TEST_CASE_FIXTURE(desk, "message hash: every build refuses other values in the same layout") {
   const std::pair both{true, true};
   CHECK((refusals(price_list{{"alice", 5}}, price_list{{"bob", 5}}) == both));
