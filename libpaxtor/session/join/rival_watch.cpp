@@ -80,7 +80,7 @@ std::string superseded_text(const hello_frame& self, cluster_id rival, const riv
 
 std::string recovered_text(const hello_frame& self, const hello_frame& successor) {
   return "cluster " + to_string(self.cluster)
-         + " was replaced by force-new-cluster or a restore: " + "its voter '" + successor.node_name
+         + " was replaced by force-new-cluster or a restore: its voter '" + successor.node_name
          + "' now runs cluster " + to_string(successor.cluster)
          + ". Both could grant the same lock, so this voter has stopped. To join the new cluster, "
            "move the data directory away and restart with --standby and --voters "
