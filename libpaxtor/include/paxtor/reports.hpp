@@ -220,7 +220,8 @@ struct stored_state {
   std::string tag{};
   /// When its earliest named alarm is due, or its messages are next looked at.
   std::optional<wall_time> wake_at{};
-  /// Describes its oldest durable message or job, if that has waited for more than a minute.
+  /// Describes its oldest durable message or job, if that has waited for more than a minute, or
+  /// else its refused messages.
   std::string stuck{};
   /// Its value, or all of it, has more than 80 % of its size limit.
   bool near_limit = false;
