@@ -2,10 +2,15 @@
 
 #include "net/caf/runtime/running_actor.hpp"
 
+#include <algorithm>
 #include <chrono>
+#include <csignal>
 #include <future>
 #include <memory>
 #include <mutex>
+
+#include <pthread.h>
+#include <sys/resource.h>
 
 #include <caf/all.hpp>
 #include <doctest/doctest.h>
@@ -80,6 +85,33 @@ TEST_CASE("running actor: CAF's threads name their actor, and other threads name
   const caf::scoped_actor self{system};
   CHECK(paxtor::net::actor_of_this_thread().id == 0);
 }
+
+// A sanitizer sets its own signal stacks.
+#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
+TEST_CASE("running actor: under a limit of address space, a signal stack takes none") {
+  rlimit before{};
+  REQUIRE(::getrlimit(RLIMIT_AS, &before) == 0);
+  const rlimit limited{std::min(before.rlim_cur, RLIM_INFINITY / 2), before.rlim_max};
+  REQUIRE(::setrlimit(RLIMIT_AS, &limited) == 0);
+  stack_t signal_stack{};
+  void* own_stack = nullptr;
+  {
+    prepared_config config;
+    caf::actor_system system{config};
+    system.spawn([&] {
+      ::sigaltstack(nullptr, &signal_stack);
+      pthread_attr_t attributes;
+      std::size_t size = 0;
+      ::pthread_getattr_np(::pthread_self(), &attributes);
+      ::pthread_attr_getstack(&attributes, &own_stack, &size);
+      ::pthread_attr_destroy(&attributes);
+    });
+  }
+  REQUIRE(::setrlimit(RLIMIT_AS, &before) == 0);
+  CHECK(signal_stack.ss_size > 0);
+  CHECK(signal_stack.ss_sp == own_stack);
+}
+#endif
 
 #if CAF_VERSION_MAJOR < 1
 TEST_CASE("running actor: the crash handler goes on if CAF's table of ids stays locked") {

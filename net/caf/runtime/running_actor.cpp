@@ -1,5 +1,7 @@
 #include "net/caf/runtime/running_actor.hpp"
 
+#include <algorithm>
+#include <array>
 #include <csignal>
 #include <cstddef>
 #include <optional>
@@ -9,6 +11,7 @@
 #include <pthread.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include <caf/actor_system.hpp>
 #include <caf/actor_system_config.hpp>
@@ -24,7 +27,14 @@ namespace {
 /// touch take memory.
 constexpr std::size_t signal_stack_bytes = std::size_t{1} << 20U;
 
-constinit thread_local void* own_signal_stack = nullptr;
+struct signal_stack_place {
+  char* start = nullptr;
+  std::size_t size = 0;
+  /// Not 0: it lies in the thread's own stack, and a guard of this size follows it.
+  std::size_t guard_size = 0;
+};
+
+constinit thread_local signal_stack_place own_signal_stack;
 
 /// A prepared thread has a value under this key. It is no `thread_local`, because in a library that
 /// `dlopen` has loaded, a thread's first look at one allocates. Empty: the process has no key left.
@@ -81,32 +91,65 @@ caf::actor_id current_actor_id(caf::logger& /*logger*/) {
 }
 #endif
 
+bool are_mappings_limited() {
+  return std::ranges::any_of(std::array{RLIMIT_AS, RLIMIT_DATA}, [](auto resource) {
+    rlimit limit{};
+    return ::getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
+  });
+}
+
+signal_stack_place map_signal_stack() {
+  auto* const start = ::mmap(nullptr, signal_stack_bytes, PROT_READ | PROT_WRITE,
+                             MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
+  if (start == MAP_FAILED)
+    return {};
+  return {static_cast<char*>(start), signal_stack_bytes};
+}
+
+/// Takes the far end of this thread's stack, an eighth at most. The thread overflows at the guard.
+signal_stack_place borrow_signal_stack() {
+  pthread_attr_t attributes;
+  if (::pthread_getattr_np(::pthread_self(), &attributes) != 0)
+    return {};
+  void* lowest = nullptr;
+  std::size_t whole = 0;
+  ::pthread_attr_getstack(&attributes, &lowest, &whole);
+  ::pthread_attr_destroy(&attributes);
+  const auto page = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
+  const auto size = std::min(signal_stack_bytes, whole / 8) / page * page;
+  auto* const start = static_cast<char*>(lowest);
+  if (std::cmp_less(size, SIGSTKSZ) || ::mprotect(start + size, page, PROT_NONE) != 0)
+    return {};
+  return {start, size, page};
+}
+
 void add_signal_stack() {
   stack_t stack{};
   // A sanitizer or another hook may have set one.
   if (::sigaltstack(nullptr, &stack) != 0 || (stack.ss_flags & SS_DISABLE) == 0)
     return;
-  // Under a small `ulimit -v`, these stacks would take what the heap and the guardian's start need.
-  if (rlimit room{}; ::getrlimit(RLIMIT_AS, &room) == 0 && room.rlim_cur < 256 * signal_stack_bytes)
+  // Under any `ulimit -v` or `-d`, a new mapping could take what the heap or the guardian needs.
+  own_signal_stack = are_mappings_limited() ? borrow_signal_stack() : map_signal_stack();
+  if (own_signal_stack.start == nullptr)
     return;
-  stack.ss_sp = ::mmap(nullptr, signal_stack_bytes, PROT_READ | PROT_WRITE,
-                       MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
-  if (stack.ss_sp == MAP_FAILED)
-    return;
-  own_signal_stack = stack.ss_sp;
+  stack.ss_sp = own_signal_stack.start;
   stack.ss_flags = 0;
-  stack.ss_size = signal_stack_bytes;
+  stack.ss_size = own_signal_stack.size;
   ::sigaltstack(&stack, nullptr);
 }
 
 void remove_signal_stack() {
-  if (own_signal_stack == nullptr)
+  const auto place = std::exchange(own_signal_stack, {});
+  if (place.start == nullptr)
     return;
-  if (stack_t stack{}; ::sigaltstack(nullptr, &stack) == 0 && stack.ss_sp == own_signal_stack) {
+  if (stack_t stack{}; ::sigaltstack(nullptr, &stack) == 0 && stack.ss_sp == place.start) {
     stack.ss_flags = SS_DISABLE;
     ::sigaltstack(&stack, nullptr);
   }
-  ::munmap(std::exchange(own_signal_stack, nullptr), signal_stack_bytes);
+  if (place.guard_size == 0)
+    ::munmap(place.start, place.size);
+  else // The C library gives this stack to a later thread.
+    ::mprotect(place.start + place.size, place.guard_size, PROT_READ | PROT_WRITE);
 }
 
 class crash_thread_hook final : public caf::thread_hook {
