@@ -11,8 +11,8 @@ namespace paxtor::net {
 
 namespace {
 
-/// Renewals and revocations count also in a cluster to which nobody comes.
-constexpr std::chrono::seconds check_certificates_every{1};
+/// Renewals, revocations and changes of a group count also in a cluster to which nobody comes.
+constexpr std::chrono::seconds check_links_every{1};
 /// Thousands of links take a second to verify, and handshakes must go on meanwhile.
 constexpr std::chrono::milliseconds longest_recheck{100};
 
@@ -48,8 +48,8 @@ connector::connector(std::uint64_t self, std::unique_ptr<certificates> tls, even
   if (tls_ && events_.certificate_is) {
     events_.certificate_is(tls_->state());
     loop_.post([this] {
-      certificate_check_.emplace(loop_, [this] { check_certificates(); });
-      certificate_check_->set(timer::clock::now());
+      link_check_.emplace(loop_, [this] { check_links(); });
+      link_check_->set(timer::clock::now());
     });
   }
   loop_.start("paxtor.connect");
@@ -59,7 +59,7 @@ void connector::stop() {
   loop_.stop([this] {
     listener_.reset();
     dialers_.clear();
-    certificate_check_.reset();
+    link_check_.reset();
     accounts_.reset();
   });
 }
@@ -73,34 +73,63 @@ tls_context connector::context() {
 }
 
 connection_ptr connector::watch(connection_ptr link) {
-  if (link && certificate_check_)
+  if (!link)
+    return link;
+  if (tls_ && link_check_) {
     watched_.push_back({link, link_end_time(time_of_day(), link->expires(), random_.next())});
+  } else if (screened_ == screened::callers_and_callees
+             || (screened_ == screened::callers && link->peer() != 0)) {
+    const auto peer =
+      link->with_descriptor([this](int fd) { return accounts_->owner_of_peer(fd); });
+    // A peer that has closed its socket has no account any more, and its last frames still count.
+    if (peer.found != socket_owner::status::known || account_gate::is_root_or_own(peer.uid))
+      return link;
+    if (!link_check_) {
+      link_check_.emplace(loop_, [this] { check_links(); });
+      link_check_->set(timer::clock::now() + check_links_every);
+    }
+    watched_.push_back({.link = link, .peer = peer});
+  }
   return link;
 }
 
-void connector::check_certificates() {
-  const auto current = context();
-  events_.certificate_is(tls_->state());
+void connector::check_links() {
+  const auto current = tls_ ? context() : tls_context{};
+  if (tls_)
+    events_.certificate_is(tls_->state());
   const auto until = timer::clock::now() + longest_recheck;
-  std::erase_if(watched_, [&, today = time_of_day()](const watched_link& watched) {
-    const auto link = watched.link.lock();
-    if (!link || timer::clock::now() >= until)
-      return !link;
-    const auto why = link->recheck(current);
-    if (why.empty() && today < watched.ends)
-      return false;
-    const auto names = join_text(link->names().value_or(std::vector<std::string>{}), ",");
-    if (why.empty())
-      log(level::info, "ending a link whose certificate expires", {{"names", names}});
-    else
-      log(level::warn, "ending a link whose certificate is no longer trusted",
-          {{"why", why}, {"names", names}});
-    // Without a reason, the hub spares the wire until the peer has had time to link again.
-    link->cut(why);
-    return true;
+  std::erase_if(watched_, [&](const watched_link& watched) {
+    return timer::clock::now() < until ? end_if_distrusted(watched, current)
+                                       : watched.link.expired();
   });
   const auto now = timer::clock::now();
-  certificate_check_->set(now >= until ? now + longest_recheck : now + check_certificates_every);
+  link_check_->set(now >= until ? now + longest_recheck : now + check_links_every);
+}
+
+bool connector::end_if_distrusted(const watched_link& watched, const tls_context& current) {
+  const auto link = watched.link.lock();
+  if (!link)
+    return true;
+  if (!tls_) {
+    if (accounts_->admits(watched.peer))
+      return false;
+    const auto why = "it " + account_gate::describe_refusal(watched.peer);
+    log(level::warn, "ending a link whose account is no longer admitted", {{"why", why}});
+    link->cut(why);
+    return true;
+  }
+  const auto why = link->recheck(current);
+  if (why.empty() && time_of_day() < watched.ends)
+    return false;
+  const auto names = join_text(link->names().value_or(std::vector<std::string>{}), ",");
+  if (why.empty())
+    log(level::info, "ending a link whose certificate expires", {{"names", names}});
+  else
+    log(level::warn, "ending a link whose certificate is no longer trusted",
+        {{"why", why}, {"names", names}});
+  // Without a reason, the hub spares the wire until the peer has had time to link again.
+  link->cut(why);
+  return true;
 }
 
 handshake::securing connector::securing() {

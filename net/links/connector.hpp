@@ -74,8 +74,9 @@ public:
   /// for the look-up of the host's name.
   void dial(call wanted, std::function<void(dial_result)> done);
 
-  /// Cuts the connection as soon as the authorities or revocation lists no longer trust its peer,
-  /// and at its `link_end_time`. Returns it. REQUIRES: it is called on the connector's thread.
+  /// Cuts the connection as soon as the authorities, the revocation lists or the `account_gate` no
+  /// longer trust its peer, and at its `link_end_time`. Returns it.
+  /// REQUIRES: it is called on the connector's thread.
   connection_ptr watch(connection_ptr link);
 
   /// Whether guardians are let in from now on: they are for voters. At first they are not.
@@ -85,20 +86,25 @@ public:
   void stop();
 
 private:
+  struct watched_link {
+    std::weak_ptr<connection> link;
+    /// With TLS.
+    std::chrono::sys_seconds ends{};
+    /// Without.
+    socket_owner peer{};
+  };
+
   void start_dialer(const call& wanted, const std::function<void(dial_result)>& done);
   /// Logs what is new about the certificate. REQUIRES: there is TLS.
   [[nodiscard]] tls_context context();
-  void check_certificates();
+  void check_links();
+  /// Whether the link is over, now or already.
+  [[nodiscard]] bool end_if_distrusted(const watched_link& watched, const tls_context& current);
   [[nodiscard]] handshake::securing securing();
   /// The answer to a preamble. `why`: it is turned away.
   [[nodiscard]] char judge(std::string_view what, std::uint64_t caller, std::string& why) const;
   /// As listener::events::screen.
   [[nodiscard]] char screen(int fd, const std::string& where, std::string& why);
-
-  struct watched_link {
-    std::weak_ptr<connection> link;
-    std::chrono::sys_seconds ends;
-  };
 
   std::uint64_t self_;
   std::unique_ptr<certificates> tls_;
@@ -110,7 +116,7 @@ private:
   event_loop loop_;
   std::optional<listener> listener_;
   std::list<std::optional<dialer>> dialers_;
-  std::optional<timer> certificate_check_;
+  std::optional<timer> link_check_;
   std::vector<watched_link> watched_;
   generator random_;
   /// A client has one only once it listens.

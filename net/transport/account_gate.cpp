@@ -1,6 +1,7 @@
 #include "net/transport/account_gate.hpp"
 
 #include <algorithm>
+#include <cerrno>
 #include <stdexcept>
 #include <utility>
 #include <vector>
@@ -18,40 +19,61 @@ namespace {
 /// One user can have 65,536 subordinate ids.
 constexpr std::size_t max_memberships = 1024;
 
+/// For the result of getpwuid_r or getgrgid_r. The others mean a missing or a large entry.
+bool is_database_failure(int code) {
+  return code != 0 && code != ENOENT && code != ESRCH && code != ERANGE;
+}
+
 } // namespace
 
-bool is_group_member(uid_t account, gid_t group) {
+std::optional<bool> is_group_member(uid_t account, gid_t group) {
   passwd entry{};
   passwd* found = nullptr;
   std::vector<char> texts(std::size_t{64} << 10U);
-  if (::getpwuid_r(account, &entry, texts.data(), texts.size(), &found) != 0 || found == nullptr)
+  if (is_database_failure(::getpwuid_r(account, &entry, texts.data(), texts.size(), &found)))
+    return std::nullopt;
+  if (found == nullptr)
     return false;
+  const std::string account_name = entry.pw_name;
   int count = 64;
   std::vector<gid_t> groups;
   // A list that is too short gets the count that it needs.
   while (std::cmp_less(groups.size(), count)) {
     groups.resize(static_cast<std::size_t>(count));
-    if (::getgrouplist(entry.pw_name, entry.pw_gid, groups.data(), &count) >= 0)
-      return std::count(groups.begin(), groups.begin() + count, group) > 0;
+    if (::getgrouplist(entry.pw_name, entry.pw_gid, groups.data(), &count) >= 0
+        && std::count(groups.begin(), groups.begin() + count, group) > 0)
+      return true;
   }
+  // getgrouplist does not report that it could not read the groups.
+  struct group listed {};
+  struct group* has_entry = nullptr;
+  if (is_database_failure(::getgrgid_r(group, &listed, texts.data(), texts.size(), &has_entry)))
+    return std::nullopt;
+  for (auto* const* name = has_entry != nullptr ? listed.gr_mem : nullptr;
+       name != nullptr && *name != nullptr; ++name)
+    if (*name == account_name)
+      return true;
   return false;
 }
 
-account_gate::account_gate(std::function<bool(uid_t, gid_t)> is_member)
-    : is_member_(std::move(is_member)) {}
+account_gate::account_gate(member_test is_member) : is_member_(std::move(is_member)) {}
+
+bool account_gate::is_root_or_own(uid_t account) {
+  // Not remembered, because a program may drop its privileges after it has joined.
+  return account == 0 || account == ::geteuid();
+}
 
 bool account_gate::admits(const socket_owner& peer) {
   if (peer.found != socket_owner::status::known)
     return false;
-  // Not remembered, because a program may drop its privileges after it has joined.
-  if (peer.uid == 0 || peer.uid == ::geteuid())
+  if (is_root_or_own(peer.uid))
     return true;
   await_look_up();
   auto known = memberships_.find(peer.uid);
   if (!look_up_.answer.valid()
       && (known == memberships_.end()
           || clock::now() - known->second.asked_at >= membership_lasts)) {
-    std::packaged_task<bool()> task{
+    std::packaged_task<std::optional<bool>()> task{
       [ask = is_member_, account = peer.uid] { return ask(account, ::getegid()); }};
     look_up_ = {peer.uid, clock::now(), task.get_future()};
     try {
@@ -71,8 +93,9 @@ void account_gate::await_look_up() {
            != std::future_status::ready)
     return;
   if (memberships_.size() >= max_memberships)
-    memberships_.clear();
-  memberships_[look_up_.account] = {look_up_.answer.get(), look_up_.began};
+    std::erase_if(memberships_, [](const auto& entry) { return !entry.second.is_member; });
+  auto& known = memberships_[look_up_.account];
+  known = {look_up_.answer.get().value_or(known.is_member), look_up_.began};
 }
 
 std::string account_gate::describe_refusal(const socket_owner& peer) {

@@ -7,6 +7,7 @@
 #include <functional>
 #include <future>
 #include <map>
+#include <optional>
 #include <string>
 
 #include "net/transport/socket_owner.hpp"
@@ -14,8 +15,8 @@
 namespace paxtor::net {
 
 /// Whether the system's account database lists `group` for that account, also as its primary one.
-/// It blocks for as long as that database takes.
-[[nodiscard]] bool is_group_member(uid_t account, gid_t group);
+/// It blocks for as long as that database takes. nullopt: it cannot be read now.
+[[nodiscard]] std::optional<bool> is_group_member(uid_t account, gid_t group);
 
 /// For one thread.
 class account_gate {
@@ -27,8 +28,14 @@ public:
   /// That database may be a server which hangs. After this time, its previous answer counts.
   static constexpr std::chrono::milliseconds database_patience{500};
 
-  /// `is_member` runs on a thread that nobody waits for.
-  explicit account_gate(std::function<bool(uid_t, gid_t)> is_member = is_group_member);
+  using member_test = std::function<std::optional<bool>(uid_t, gid_t)>;
+
+  /// `is_member` runs on a thread that nobody waits for. If it cannot tell, its previous answer
+  /// counts: a node that is out of descriptors must not end its members' links.
+  explicit account_gate(member_test is_member = is_group_member);
+
+  /// These need no look-up.
+  [[nodiscard]] static bool is_root_or_own(uid_t account);
 
   /// Ask early: a peer that has closed its socket is not admitted.
   [[nodiscard]] socket_owner owner_of_peer(int fd) { return owners_.owner_of_peer(fd); }
@@ -48,13 +55,13 @@ private:
   void await_look_up();
 
   socket_owners owners_;
-  std::function<bool(uid_t, gid_t)> is_member_;
+  member_test is_member_;
   std::map<uid_t, membership> memberships_;
   /// Only one is open at a time.
   struct {
     uid_t account = 0;
     clock::time_point began{};
-    std::future<bool> answer{};
+    std::future<std::optional<bool>> answer{};
   } look_up_;
 };
 

@@ -73,6 +73,12 @@ public:
   [[nodiscard]] std::string local_end();
   [[nodiscard]] std::string remote_end();
 
+  /// Calls `ask` with the socket's descriptor, which stays open meanwhile, or is -1.
+  [[nodiscard]] auto with_descriptor(const auto& ask) {
+    const std::lock_guard guard{mutex_};
+    return ask(socket_.fd());
+  }
+
   using urgency_test = bool (*)(std::string_view frame);
   /// F7: from now on, urgent frames overtake those that wait, and a long frame that has begun to
   /// leave. REQUIRES: the other side reads pieces, as a node does.

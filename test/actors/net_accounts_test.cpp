@@ -124,6 +124,16 @@ TEST_CASE("accounts: root, the own account and its group are admitted, and nobod
   CHECK(eventually([&] { return !gate.admits(other_account(1)); }));
 }
 
+TEST_CASE("accounts: while the account database cannot be read, its previous answers count") {
+  const auto look_ups = std::make_shared<std::atomic<int>>(0);
+  net::account_gate gate{
+    [look_ups](uid_t, gid_t) { return ++*look_ups == 1 ? std::optional{true} : std::nullopt; }};
+  CHECK(eventually([&] { return gate.admits(other_account(1)); }));
+  CHECK(eventually([&] { return !gate.admits(other_account(1)) || *look_ups > 1; }));
+  CHECK(gate.admits(other_account(1)));
+  CHECK_FALSE(gate.admits(other_account(2)));
+}
+
 TEST_CASE("accounts: while the account database hangs, its previous answers count") {
   std::promise<void> recovery;
   const auto look_ups = std::make_shared<std::atomic<int>>(0);

@@ -258,7 +258,9 @@ void connection::on_head() {
              + "': use localhost, its listen address, or a name in its certificate as the host, "
                "or add this name to its option http-hosts");
   checked_host_ = head.host;
-  if (shared_.accounts && !is_for_monitoring(head.parsed) && !shared_.accounts->admits(owner_))
+  const bool needs_account = shared_.accounts && !is_for_monitoring(head.parsed);
+  relies_on_account_ = needs_account && shared_.accounts->admits(owner_);
+  if (needs_account && !relies_on_account_)
     return refuse(403, "this client " + net::account_gate::describe_refusal(owner_));
   if (const auto why = shared_.access.check(head.parsed, certified_names_); !why.empty())
     return refuse(403, why);
@@ -310,6 +312,8 @@ bool connection::is_ours(const std::string& host) const {
 }
 
 std::string connection::why_distrusted() {
+  if (relies_on_account_ && !shared_.accounts->admits(owner_))
+    return "its account has left the node's group";
   if (!certificate_)
     return {};
   if (certificate_time() > expires_)

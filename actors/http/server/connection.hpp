@@ -125,7 +125,7 @@ public:
   [[nodiscard]] clock::time_point since() const { return since_; }
   [[nodiscard]] usage used() const;
   [[nodiscard]] bool is_late(clock::time_point now) const;
-  /// Why the client's certificate is no longer good; empty: it is, or there is none.
+  /// Why the client's certificate or account is no longer good; empty: it is, or none is needed.
   [[nodiscard]] std::string why_distrusted();
   /// It has made no request yet, or has had its last answer.
   [[nodiscard]] bool is_evictable() const { return !is_served_ && phase_ != phase::handshake_due; }
@@ -167,6 +167,8 @@ private:
   clock::time_point since_ = clock::now();
 
   net::socket_owner owner_;
+  /// Its latest request was admitted for its account.
+  bool relies_on_account_ = false;
   std::optional<net::peer_certificate> certificate_;
   std::optional<std::vector<std::string>> certified_names_;
   std::chrono::sys_seconds expires_ = std::chrono::sys_seconds::max();

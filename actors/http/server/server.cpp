@@ -268,7 +268,7 @@ void server::sweep() {
   for (auto& [id, known] : clients_) {
     // After a reload each certificate is verified again, which may take several sweeps. Requests
     // and replies do not rely on this: they check for themselves.
-    if (options_.tls && clock::now() < now + tls_slice
+    if ((options_.tls || options_.accounts) && clock::now() < now + tls_slice
         && !known.link.why_distrusted().empty())
       steps.emplace_back(id, &connection::close);
     else if (known.link.is_late(now))

@@ -111,6 +111,27 @@ class Accounts(Case):
         wait_until("the new member gets in", lambda: self.get(STRANGER, "/").endswith("200"))
         self.assert_refused(MEMBER, "admits only its own account", "runs as uid")
 
+    def test_an_account_that_leaves_the_group_loses_its_connections(self) -> None:
+        Path("group").write_text(f"node:x:{NODE}:member,stranger\n")
+        self.start_voter(self.as_node)
+        streams, holders = {}, {}
+        for uid in (MEMBER, STRANGER):
+            streams[uid] = start(self.cleanup, [*as_account(uid), "curl", "-qsNi", "--noproxy", "*", "-H",
+                                                "Accept: text/event-stream", f"http://{self.http}/api/v1/events"])
+            self.assertIn("200", streams[uid].stdout.readline())
+            holders[uid] = start(self.cleanup, [*as_account(uid), self.program, "lock", "--voters", self.voters,
+                                                "--ttl", "5s", f"k{uid}", "--", "sh", "-c", "echo held; exec cat"],
+                                 stderr=subprocess.DEVNULL)
+            self.assertEqual(holders[uid].stdout.readline(), "held\n")
+        # Without its truncation, a reader never sees an empty file.
+        with Path("group").open("r+") as group:
+            group.write(f"node:x:{NODE}:member,somebody\n")
+        streams[STRANGER].communicate(timeout=PATIENCE)
+        self.assertNotEqual(holders[STRANGER].wait(PATIENCE), 0)
+        self.assertIn("ending a link whose account is no longer admitted", Path("a.log").read_text())
+        self.assertNotIn(f"runs as uid {MEMBER}", Path("a.log").read_text())
+        self.assertEqual((streams[MEMBER].poll(), holders[MEMBER].poll()), (None, None))
+
     def test_insecure_admits_all(self) -> None:
         self.start_voter(self.as_node, "--insecure")
         self.assert_admitted(STRANGER)
