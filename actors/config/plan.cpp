@@ -302,9 +302,9 @@ net::tls_needs tls_needs_of(const node_options& options, bool keeps_log, bool li
   needs.must_accept = keeps_log;
   if (options.tls_names)
     needs.check_names = [cluster = options.cluster, name = options.name, keeps_log, listed,
-                         is_voter = net::listed_in(options.voters)](
+                         voters = net::listed_in(options.voters)](
                           const std::vector<std::string>& names) -> std::string {
-      const auto counted = net::names_that_count(names, is_voter);
+      const auto counted = net::names_that_count(names, voters);
       if (net::may_speak_as(counted, cluster, name) >= net::needed_by(keeps_log, listed))
         return {};
       return "does not have this node's name, '" + name + "' (it has "

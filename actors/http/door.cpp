@@ -102,10 +102,10 @@ caf::error door::serve_all(const actors::plan& what) {
   options.other_hosts = what.options.http_hosts;
   options.access = {what.options.http_calls, what.options.tls_names, what.options.cluster,
                     what.options.http_values};
-  options.access.is_voter = [this, is_listed =
-                                     net::listed_in(what.options.voters)](const std::string& name) {
+  options.access.voters = [this, listed = net::listed_in(what.options.voters)] {
     const std::lock_guard guard{mutex_};
-    return is_listed(name) || (node_ && node_->numbers().peers.self().voters.voters.contains(name));
+    return node_ ? net::listed_or_current(listed, node_->numbers().peers.self().voters.voters)
+                 : listed;
   };
   std::string why;
   if (!what.tls.empty()) {

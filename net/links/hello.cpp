@@ -1,15 +1,19 @@
 #include "net/links/hello.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <map>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include <arpa/inet.h>
+
 #include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/base/digest.hpp"
 #include "libpaxtor/base/text.hpp"
+#include "net/transport/endpoint.hpp"
 #include "net/transport/link.hpp"
 
 namespace paxtor::net {
@@ -65,6 +69,34 @@ bool is_uri(std::string_view name) {
   return name.find(':') != std::string_view::npos;
 }
 
+/// RFC 5280: a DNS name is the same in capitals.
+bool has_dns_name(const std::vector<std::string>& names, const std::string& wanted) {
+  return std::ranges::any_of(names, [lower = ascii_lower(wanted)](const std::string& name) {
+    return !is_uri(name) && ascii_lower(name) == lower;
+  });
+}
+
+bool is_named_after(const std::vector<std::string>& names, const std::string& node) {
+  return has_dns_name(names, node)
+         || std::ranges::any_of(names, [lower = ascii_lower(node)](const std::string& name) {
+              return !is_uri(name) && ascii_lower(name.substr(0, name.find('.'))) == lower;
+            });
+}
+
+bool certifies_host_of(const std::vector<std::string>& names, const std::string& address) {
+  const auto where = parse_endpoint(address);
+  if (!where)
+    return false;
+  if (!is_numeric(where->host))
+    return has_dns_name(names, where->host);
+  auto host = where->host.substr(0, where->host.find('%'));
+  // An IPv6 address has many spellings.
+  std::array<char, INET6_ADDRSTRLEN> text{};
+  if (in6_addr bytes{}; ::inet_pton(AF_INET6, host.c_str(), &bytes) == 1)
+    host = ::inet_ntop(AF_INET6, &bytes, text.data(), text.size());
+  return std::ranges::find(names, "IP:" + host) != names.end();
+}
+
 allowed allows_name(const std::vector<std::string>& names, const std::string& cluster,
                     const std::string& node) {
   const auto has_scheme = [&names](std::string_view scheme) {
@@ -83,8 +115,7 @@ allowed allows_name(const std::vector<std::string>& names, const std::string& cl
       // Clusters and nodes may have slashes in their names; then both must be written out.
       if (const auto name = name_in_uri(one, node_scheme, cluster); !name.empty())
         found = name == node ? allowed::yes : name == "*" ? allowed::as_client : allowed::no;
-    } else if (hosts_count && !is_uri(one)
-               && (one == node || one.substr(0, one.find('.')) == node)) {
+    } else if (hosts_count && !is_uri(one) && one == node) {
       found = allowed::as_listed;
     }
     result = std::max(result, found);
@@ -152,29 +183,46 @@ bool is_reader(const std::vector<std::string>& names) {
                              [&](const std::string& name) { return name.starts_with(scheme); });
 }
 
-voter_test listed_in(std::vector<std::string> voters) {
-  return [voters = std::move(voters)](const std::string& name) {
-    return std::ranges::any_of(
-      voters, [&name](const auto& voter) { return voter.starts_with(name + "="); });
-  };
+std::vector<paxos::member> listed_in(const std::vector<std::string>& voters) {
+  std::vector<paxos::member> result;
+  for (const auto& voter : voters)
+    if (const auto equals = voter.find('='); equals != std::string::npos)
+      result.push_back({{}, voter.substr(0, equals), voter.substr(equals + 1)});
+  return result;
 }
 
-std::vector<std::string> names_that_count(std::vector<std::string> names,
-                                          const voter_test& is_voter) {
-  std::erase_if(names, [&is_voter](const std::string& name) {
-    return !is_uri(name) && !is_voter(name) && !is_voter(name.substr(0, name.find('.')));
-  });
-  return names;
+std::vector<paxos::member> listed_or_current(std::vector<paxos::member> listed,
+                                             const paxos::configuration& now) {
+  listed.insert(listed.end(), now.members.begin(), now.members.end());
+  return listed;
+}
+
+std::vector<std::string> names_that_count(const std::vector<std::string>& names,
+                                          const std::vector<paxos::member>& voters) {
+  auto counted = names;
+  std::erase_if(counted, [](const std::string& name) { return !is_uri(name); });
+  for (const auto& voter : voters)
+    if (is_named_after(names, voter.name)
+        && (voter.name.find('.') != std::string::npos || certifies_host_of(names, voter.address)))
+      counted.push_back(voter.name);
+  return counted;
+}
+
+bool could_be_voter(const std::vector<std::string>& names, const std::string& cluster,
+                    const std::string& node) {
+  auto counted = names_that_count(names, {});
+  counted.push_back(node);
+  return is_named_after(names, node) && may_speak_as(counted, cluster, node) >= allowed::as_listed;
 }
 
 bool may_join(const std::vector<std::string>& names, const std::string& cluster,
-              const voter_test& is_voter) {
-  const auto suffices = [&](const voter_test& test) {
-    const auto counted = names_that_count(names, test);
+              const std::function<std::vector<paxos::member>()>& voters) {
+  const auto suffices = [&](const std::vector<paxos::member>& known) {
+    const auto counted = names_that_count(names, known);
     return may_speak_as(counted, cluster, certified_name(counted, cluster, "any")) != allowed::no;
   };
   // Each HTTP request asks, and most need no look at the voters.
-  return suffices([](const std::string&) { return false; }) || suffices(is_voter);
+  return suffices({}) || suffices(voters());
 }
 
 allowed may_speak_as(const std::vector<std::string>& names, const std::string& cluster,
@@ -208,8 +256,7 @@ std::string certified_name(const std::vector<std::string>& names, const std::str
     return generated;
   const auto scheme = is_reader(names) ? reader_scheme : node_scheme;
   for (const std::string_view name : names) {
-    const auto node =
-      is_uri(name) ? name_in_uri(name, scheme, cluster) : name.substr(0, name.find('.'));
+    const auto node = is_uri(name) ? name_in_uri(name, scheme, cluster) : name;
     if (auto longer = generated + "@" + std::string{node};
         !node.empty() && may_speak_as(names, cluster, longer) != allowed::no)
       return longer;
@@ -228,9 +275,9 @@ bool is_id_of(node_id node, const std::string& node_name) {
 std::string remedy(const std::string& cluster, const std::string& node, bool votes) {
   return "give it one with the subjectAltName URI:"
          + certificate_uri(node_scheme, cluster, votes ? node : "*")
-         + " (a DNS name counts only for a listed voter), or turn tls-names off on all nodes if "
-           "you "
-           "trust every holder of a certificate";
+         + " (a DNS name counts only for a listed voter, and only if the certificate has the host "
+           "of that voter's address), or turn tls-names off on all nodes if you trust every holder "
+           "of a certificate";
 }
 
 } // namespace paxtor::net

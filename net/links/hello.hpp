@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "libpaxtor/paxos/config.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
 
 namespace paxtor::net {
@@ -52,26 +53,33 @@ inline constexpr std::string_view reader_scheme = "paxtor-reader://";
 [[nodiscard]] std::string certificate_uri(std::string_view scheme, std::string_view cluster,
                                           std::string_view name);
 
-/// Whether a voter of the cluster has this name.
-using voter_test = std::function<bool(const std::string& name)>;
-
 /// `voters`: each is NAME=HOST:PORT.
-[[nodiscard]] voter_test listed_in(std::vector<std::string> voters);
+[[nodiscard]] std::vector<paxos::member> listed_in(const std::vector<std::string>& voters);
 
-/// A certificate's URIs, and those of its DNS names that stand for a voter. A company's CA gives a
-/// DNS name to every host, so any other one says nothing about this cluster.
-[[nodiscard]] std::vector<std::string> names_that_count(std::vector<std::string> names,
-                                                        const voter_test& is_voter);
+/// The voters that a node knows of: those of its own list, and those that its cluster has `now`.
+[[nodiscard]] std::vector<paxos::member> listed_or_current(std::vector<paxos::member> listed,
+                                                           const paxos::configuration& now);
 
-/// Whether a certificate with these subjectAltNames may join the cluster under some name.
+/// A certificate's URIs, and the names of the voters that its other `names_in` stand for. A
+/// company's CA gives a DNS name to every host, and a.printers.example.com is not the voter a. So
+/// it needs both a DNS name that begins with the voter's name, and the host of the voter's address.
+/// A voter whose name is a whole DNS name with a domain needs only that.
+[[nodiscard]] std::vector<std::string> names_that_count(const std::vector<std::string>& names,
+                                                        const std::vector<paxos::member>& voters);
+
+/// Whether the certificate would stand for a voter of this name, if that were listed at its host.
+[[nodiscard]] bool could_be_voter(const std::vector<std::string>& names, const std::string& cluster,
+                                  const std::string& node);
+
+/// Whether a certificate with these subjectAltNames may join the cluster under some name. It asks
+/// for the voters only if the URIs do not suffice.
 [[nodiscard]] bool may_join(const std::vector<std::string>& names, const std::string& cluster,
-                            const voter_test& is_voter);
+                            const std::function<std::vector<paxos::member>()>& voters);
 
 /// Whether a certificate with these `names_that_count` may speak as this node of this cluster. Each
 /// is a URI, "paxtor://CLUSTER/NODE" ("*" for any cluster; "*" for any node that does not vote), or
-/// a DNS name, whose first part or whole is the node's name. A DNS name makes no standby, and does
-/// not count if the URIs name only other clusters. A certificate for NODE also allows clients named
-/// ANY@NODE.
+/// a voter's name. Such a name makes no standby, and does not count if the URIs name only other
+/// clusters. A certificate for NODE also allows clients named ANY@NODE.
 [[nodiscard]] allowed may_speak_as(const std::vector<std::string>& names,
                                    const std::string& cluster, const std::string& node);
 

@@ -218,14 +218,12 @@ bool hub_actor::is_certified(const connection_ptr& from, const session::hello_fr
   // A voter that was removed goes on as a standby.
   if (join_.is_listed(hello.node_name))
     needed = std::min(needed, allowed::as_listed);
-  const auto names = names_that_count(*from->names(), [this](const std::string& name) {
-    return join_.is_voter(name) || join_.is_listed(name);
-  });
+  const auto names = names_that_count(
+    *from->names(), listed_or_current(join_.listed().members, join_.self().voters.voters));
   if (may_speak_as(names, hello.cluster_name, hello.node_name) >= needed)
     return true;
   // L5: a voter that this node's list lacks is not linked, but it still forbids founding.
-  if (hello.voter.valid()
-      && may_speak_as(*from->names(), hello.cluster_name, hello.node_name) == allowed::as_listed)
+  if (hello.voter.valid() && could_be_voter(*from->names(), hello.cluster_name, hello.node_name))
     join_.heard(hello);
   const auto votes = needed != allowed::as_client;
   const auto why =

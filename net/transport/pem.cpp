@@ -7,6 +7,7 @@
 #include <system_error>
 #include <utility>
 
+#include <arpa/inet.h>
 #include <fcntl.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -239,9 +240,18 @@ std::vector<std::string> names_in(const X509* certificate) {
   for (int i = 0; i < sk_GENERAL_NAME_num(all.get()); ++i) {
     int kind = 0;
     const auto* value = GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(all.get(), i), &kind);
-    if (kind != GEN_URI && kind != GEN_DNS)
+    if (kind != GEN_URI && kind != GEN_DNS && kind != GEN_IPADD)
       continue;
     const auto* text = static_cast<const ASN1_STRING*>(value);
+    if (kind == GEN_IPADD) {
+      const int size = ASN1_STRING_length(text);
+      const int family = size == 4 ? AF_INET : size == 16 ? AF_INET6 : AF_UNSPEC;
+      if (std::array<char, INET6_ADDRSTRLEN> address{};
+          ::inet_ntop(family, ASN1_STRING_get0_data(text), address.data(), address.size())
+          != nullptr)
+        result.push_back(std::string{"IP:"} + address.data());
+      continue;
+    }
     result.emplace_back(reinterpret_cast<const char*>(ASN1_STRING_get0_data(text)),
                         static_cast<std::size_t>(ASN1_STRING_length(text)));
     // RFC 5280: a scheme is the same in capitals.

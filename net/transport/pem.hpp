@@ -37,7 +37,8 @@ struct pem_content {
 [[nodiscard]] result<pem_content> read_pem(const std::string& label, const std::string& path,
                                            pem_kind wanted);
 
-/// The URIs and DNS names among a certificate's subjectAltNames. `certificate` may be null.
+/// A certificate's subjectAltNames: its URIs, its DNS names, and its addresses as "IP:10.0.0.1".
+/// No URI looks like that, because its scheme is in small letters. `certificate` may be null.
 [[nodiscard]] std::vector<std::string> names_in(const X509* certificate);
 
 /// The list's CRL number; null: it has none.

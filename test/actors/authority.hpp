@@ -35,7 +35,7 @@ public:
       names << ",URI:paxtor://*/" << name;
     for (int i = 1; i <= 9; ++i)
       names << ",URI:paxtor://*/v" << i;
-    names << ",DNS:www.paxtor.example";
+    names << ",DNS:www.paxtor.example,IP:127.0.0.1";
     names.close();
     renew(days);
   }

@@ -116,9 +116,10 @@ TEST_CASE("hello: each refusal says what differs and what to do") {
 
 TEST_CASE("certificates: as whom one may speak") {
   const auto may = [](const std::vector<std::string>& names) {
-    return may_speak_as(names, "shop", "db1");
+    const auto voters = net::listed_in({"db1=db1.example.org:1"});
+    return may_speak_as(net::names_that_count(names, voters), "shop", "db1");
   };
-  for (const auto* one : {"paxtor://shop/db1", "paxtor://*/db1", "db1", "db1.example.org"})
+  for (const auto* one : {"paxtor://shop/db1", "paxtor://*/db1", "db1.example.org"})
     CHECK_MESSAGE(
       may({one})
         == (std::string_view{one}.starts_with("paxtor:") ? allowed::yes : allowed::as_listed),
@@ -130,26 +131,64 @@ TEST_CASE("certificates: as whom one may speak") {
         "https://shop/db1", "*", "*.example.org", "db11.example.org"})
     CHECK_MESSAGE(may({one}) == allowed::no, one);
   CHECK(may({}) == allowed::no);
-  CHECK(may({"other", "paxtor://shop/*", "db1"}) == allowed::as_listed);
-  CHECK(may({"paxtor://bank/db1", "db1"}) == allowed::no);
-  CHECK(may({"paxtor://bank/db1", "paxtor://shop/*", "db1"}) == allowed::as_listed);
+  CHECK(may({"other", "paxtor://shop/*", "db1.example.org"}) == allowed::as_listed);
+  CHECK(may({"paxtor://bank/db1", "db1.example.org"}) == allowed::no);
+  CHECK(may({"paxtor://bank/db1", "paxtor://shop/*", "db1.example.org"}) == allowed::as_listed);
 }
 
 TEST_CASE("certificates: only a voter's DNS name counts, and no foreign URI") {
-  const auto voters = net::listed_in({"db1=h:1", "db2.example.org=h:2"});
-  for (const auto* name : {"db1", "db1.example.org", "db2.example.org", "paxtor://shop/*",
+  const auto voters = [] {
+    return net::listed_in({"db1=db1.example.org:1", "db2.example.org=h:2"});
+  };
+  for (const auto* name : {"db1.example.org", "db2.example.org", "paxtor://shop/*",
                            "paxtor://shop/web", "paxtor-reader://shop/watcher"})
     CHECK_MESSAGE(net::may_join({"printer.example.org", name}, "shop", voters), name);
-  for (const std::string name : {"printer", "any", "db.example.org", "db2",
+  for (const std::string name : {"printer", "any", "db.example.org", "db2", "db1",
                                  "spiffe://company/printer", "paxtor-operator://bank/alice"}) {
     CHECK_MESSAGE(!net::may_join({name}, "shop", voters), name);
-    CHECK_MESSAGE(may_speak_as(net::names_that_count({name}, voters), "shop", name) == allowed::no,
-                  name);
+    CHECK_MESSAGE(
+      may_speak_as(net::names_that_count({name}, voters()), "shop", name) == allowed::no, name);
   }
 }
 
+TEST_CASE("certificates: a DNS name stands for a voter only at its listed host") {
+  const auto counts = [](const std::string& voter, const std::vector<std::string>& names) {
+    const auto voters = net::listed_in({voter});
+    const auto counted = net::names_that_count(names, voters);
+    return may_speak_as(counted, "shop", voters.front().name) == allowed::as_listed;
+  };
+  CHECK(counts("a=a.example.com:1", {"A.EXAMPLE.COM"}));
+  CHECK(counts("A=A.Example.com.:1", {"a.example.com"}));
+  CHECK(counts("a=a:1", {"a"}));
+  CHECK(counts("a=db.example.com:1", {"a.example.com", "db.example.com"}));
+  CHECK(counts("a=10.0.0.1:1", {"a.example.com", "IP:10.0.0.1"}));
+  CHECK(counts("a=[FD00:0:0::1]:1", {"a.example.com", "IP:fd00::1"}));
+  CHECK(counts("a.example.com=10.0.0.1:1", {"A.example.com"}));
+  CHECK_FALSE(counts("a=a.example.com:1", {"a.printers.example.com", "a", "*.example.com"}));
+  CHECK_FALSE(counts("a=a:1", {"a.printers.example.com"}));
+  CHECK_FALSE(counts("a=10.0.0.1:1", {"a.example.com", "a", "10.0.0.1", "ip:10.0.0.1"}));
+  CHECK_FALSE(counts("a=10.0.0.1:1", {"a.example.com", "IP:10.0.0.10"}));
+  CHECK_FALSE(counts("a.example=h:1", {"a.example.com"}));
+  CHECK_FALSE(counts("a=", {"a.example.com"}));
+  // Voters may share a machine.
+  CHECK_FALSE(counts("b=localhost:2", {"a.example.com", "localhost"}));
+  const auto counted = net::names_that_count({"a.eu.com"}, net::listed_in({"a.eu.com=h:1"}));
+  CHECK(may_speak_as(counted, "shop", "a") == allowed::no);
+  CHECK(certified_name(counted, "shop", "x") == "x@a.eu.com");
+}
+
+TEST_CASE("certificates: a voter's address may come from its cluster") {
+  paxos::configuration now;
+  now.members = net::listed_in({"d=d.example.com:1"});
+  const auto voters = net::listed_or_current(net::listed_in({"a=a.example.com:1"}), now);
+  CHECK(net::names_that_count({"a.example.com", "d.example.com"}, voters).size() == 2);
+  CHECK(net::could_be_voter({"E.example.com"}, "shop", "e"));
+  CHECK_FALSE(net::could_be_voter({"f.example.com"}, "shop", "e"));
+  CHECK_FALSE(net::could_be_voter({"e.example.com", "paxtor://bank/e"}, "shop", "e"));
+}
+
 TEST_CASE("certificates: a node's certificate allows commands, but a host's makes no voter") {
-  for (const auto* name : {"paxtor://shop/db1", "paxtor://*/db1", "db1.example.org"}) {
+  for (const auto* name : {"paxtor://shop/db1", "paxtor://*/db1", "db1"}) {
     CHECK(certified_name({"spiffe://bank/db2", name}, "shop", "lock-1") == "lock-1@db1");
     CHECK(may_speak_as({name}, "shop", "lock-1@db1") == allowed::as_client);
     CHECK(may_speak_as({name}, "shop", "lock-1@db2") == allowed::no);

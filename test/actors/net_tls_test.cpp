@@ -255,13 +255,23 @@ TEST_CASE("tls: a host's DNS name makes a voter only of a node in the voters' li
   CHECK(eventually([&] { return b.linked_with(3); }));
 }
 
+TEST_CASE("tls: a voter's name with another host makes no voter") {
+  const authority ca;
+  auto hello = hello_of("www", 3);
+  hello.voter = voter_id{33};
+  linked_node www{hello, {}, ca.files()};
+  const linked_node a{hello_of("a", 1), {{"www", {"localhost", www.listen()}}}, ca.files()};
+  CHECK(eventually([&] { return a.notes->has("refused", "the host of that voter's address"); }));
+  CHECK_FALSE(a.linked_with(3));
+}
+
 TEST_CASE("tls: a DNS name makes a client only on the machine of a listed voter") {
   const authority ca;
   linked_node a{hello_of("a", 1), {}, ca.files()};
   linked_node b{hello_of("b", 2), {{"www", at(tools::free_ports(1).front())}}, ca.files()};
   // The authority's next certificate has these names.
   std::ofstream{std::filesystem::path{ca.files().ca}.replace_filename("names")}
-    << "subjectAltName=DNS:www.paxtor.example";
+    << "subjectAltName=DNS:WWW.paxtor.example,IP:127.0.0.1";
   const linked_node client{
     hello_of("job@www", 3), {{"a", at(a.listen())}, {"b", at(b.listen())}}, ca.client_files()};
   CHECK(eventually([&] { return b.linked_with(3); }));

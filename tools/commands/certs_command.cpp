@@ -217,12 +217,12 @@ node_options options_to_check(const certs_check_args& args) {
 
 /// Without a node's name, it only asks that the certificate is good for some node.
 net::tls_needs needs_to_check(const node_options& options) {
-  const auto is_listed = net::listed_in(options.voters);
-  const bool listed = !options.name.empty() && is_listed(options.name);
+  const auto voters = net::listed_in(options.voters);
+  const bool listed = std::ranges::count(voters, options.name, &paxos::member::name) > 0;
   auto needs = actors::tls_needs_of(options, listed || options.standby, listed);
   if (options.name.empty() && options.tls_names)
-    needs.check_names = [cluster = options.cluster, is_listed](const auto& names) -> std::string {
-      if (net::may_join(names, cluster, is_listed))
+    needs.check_names = [cluster = options.cluster, voters](const auto& names) -> std::string {
+      if (net::may_join(names, cluster, [&voters] { return std::vector{voters}; }))
         return {};
       return "has no name for the cluster '" + cluster + "': correct --cluster, or "
              + net::remedy(cluster, {}, false);

@@ -38,7 +38,7 @@ bool reader_may_get(std::string_view path) {
 std::string access_rules::check(const request& asked,
                                 const std::optional<std::vector<std::string>>& names) const {
   // The authority may also sign for other clusters and services.
-  if (names && tls_names && !net::may_join(*names, cluster, is_voter))
+  if (names && tls_names && !net::may_join(*names, cluster, voters))
     return "the certificate has no name for this cluster: use one from 'paxtor certs issue', such "
            "as a reader's for metrics, or one with the subjectAltName URI:"
            + net::certificate_uri(net::node_scheme, cluster, "*");

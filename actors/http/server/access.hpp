@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "actors/http/server/exchange.hpp"
+#include "libpaxtor/paxos/config.hpp"
 
 namespace paxtor::http {
 
@@ -18,8 +19,8 @@ struct access_rules {
   bool tls_names = true;
   std::string cluster{};
   bool http_values = false;
-  /// No option: whether a voter has this name.
-  std::function<bool(const std::string&)> is_voter = [](const std::string&) { return false; };
+  /// No option: the voters that this node knows of.
+  std::function<std::vector<paxos::member>()> voters = [] { return std::vector<paxos::member>{}; };
 
   /// Why the request is forbidden; empty: it is allowed. `names` are the subjectAltNames of the
   /// client's certificate. No value: it is plain HTTP, which only loopback reaches.

@@ -83,8 +83,8 @@ struct node_options {
   std::string tls_key{};
   std::string tls_ca{};
   /// A node speaks only under names that its certificate has: subjectAltName
-  /// URI:paxtor://CLUSTER/NODE, or CLUSTER/* for nodes that keep no log, or its DNS name. Without,
-  /// everybody who has a certificate can speak as any node.
+  /// URI:paxtor://CLUSTER/NODE, or CLUSTER/* for nodes that keep no log, or a voter's DNS name and
+  /// listed host. Without, everybody who has a certificate can speak as any node.
   bool tls_names = true;
   /// Without certificates, admit every account, and allow other addresses than loopback: anybody
   /// who reaches the port can then act as any node, or crash this one.

@@ -168,7 +168,9 @@ public:
   [[nodiscard]] const hello_frame& self() const { return self_; }
   /// The hello to send.
   [[nodiscard]] hello_frame greeting() const;
-  /// Returns whether the node's --voters list has this name.
+  /// The node's --voters list.
+  [[nodiscard]] const paxos::configuration& listed() const { return listed_; }
+  /// Returns whether that list has this name.
   [[nodiscard]] bool is_listed(const std::string& name) const { return listed_.contains(name); }
   /// Returns whether a voter has this name. Until the voters are known, the list decides.
   [[nodiscard]] bool is_voter(const std::string& name) const;

@@ -287,7 +287,7 @@ class WrongFiles(Case):
     def test_intermediate_authority_and_a_command_with_a_voters_certificate(self) -> None:
         make_root("root")
         sign("middle", "basicConstraints=CA:TRUE", by="root", days=5)
-        sign("a", "subjectAltName=DNS:a.example.com", by="middle")
+        sign("a", "subjectAltName=DNS:A.EXAMPLE.COM,IP:127.0.0.1", by="middle")
         files = f"--voters {self.voters} --tls-certificate a.pem --tls-key a.key --tls-ca"
         self.assertIn("the authority 'middle' of the certificate a.pem expires",
                       self.ok(f"certs check {files} middle.pem"))
@@ -465,8 +465,9 @@ class Readers(Case):
         Path("stranger").mkdir()
         write("stranger/ca.pem", read("certs/ca.pem"))
         for names in ("URI:spiffe://company.test/printer", "URI:paxtor-reader://other-cluster/watcher",
-                      "URI:paxtor://other-cluster/a,DNS:a.example.com", "URI:PAXTOR://other/a,DNS:a.example.com",
-                      "DNS:printer.example.com"):
+                      "URI:paxtor://other-cluster/a,DNS:a.example.com,IP:127.0.0.1",
+                      "URI:PAXTOR://other/a,DNS:a.example.com,IP:127.0.0.1",
+                      "DNS:a.printers.example.com,IP:192.0.2.1", "DNS:printer.example.com,IP:127.0.0.1"):
             write("stranger/node.pem", read(sign("other", f"subjectAltName={names}")))
             write("stranger/node.key", read("other.key"))
             for path in ("/", "/metrics", "/readyz", "/api/v1/cluster", "/api/v1/entries/prices", "/api/v1/events"):
@@ -476,7 +477,10 @@ class Readers(Case):
         files = f"--voters {self.voters} --tls-certificate other.pem --tls-key other.key --tls-ca certs/ca.pem"
         self.fails(f"certs check {files}", 1, "a DNS name counts only for a listed voter")
         self.fails(f"get prices apple --name printer {files}", 64, "a DNS name counts only for a listed voter")
-        write("stranger/node.pem", read(sign("other", "subjectAltName=DNS:printer.example.com,DNS:b.example.com")))
+        sign("other", "subjectAltName=DNS:b.printers.example.com")
+        self.fails(f"certs check --name b {files}", 1, "has the host of that voter's address")
+        write("stranger/node.pem",
+              read(sign("other", "subjectAltName=DNS:printer.example.com,DNS:b.example.com,IP:127.0.0.1")))
         write("stranger/node.key", read("other.key"))
         self.assertEqual(self.https("stranger", "/api/v1/entries/prices").status, 200)
         self.assertEqual(self.ok(f"get prices apple {files}"), "77\n")
