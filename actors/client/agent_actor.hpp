@@ -182,6 +182,8 @@ private:
   /// queue, and their other locks. Each call takes the next few of `waiting_`.
   void look_for_kills();
   void look_for_kills_later();
+  /// Lets the put wait for local owners of its key whose end the agent has not heard of yet.
+  void note_terminated_claimants(const registry::put& put);
   /// The first few keys that this actor waits for, as a text for people.
   [[nodiscard]] std::string locks_awaited_by(caf::actor_id actor);
   void complete(const session::failed& what);

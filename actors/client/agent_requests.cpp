@@ -184,6 +184,8 @@ caf::result<caf::message> agent_actor::submit(time_point now, registry::command 
       return invalid(call.needs_owner);
     owning = *sender;
     registry::own_by(command, owning);
+    if (const auto* put = std::get_if<registry::put>(&command))
+      note_terminated_claimants(*put);
   }
   const auto* lock = std::get_if<registry::acquire>(&command);
   if (lock != nullptr && lock->kind == ownership::strict && setup_.strict_wanted)
@@ -202,6 +204,19 @@ caf::result<caf::message> agent_actor::submit(time_point now, registry::command 
     look_for_kills_later();
   }
   return result;
+}
+
+void agent_actor::note_terminated_claimants(const registry::put& put) {
+  // A supervisor's down_msg may come before ours, but not before the actor is marked as terminated.
+  for (const auto claimant : agent().claimants_of(put)) {
+    const auto known = owners_.find(claimant.value);
+    if (known == owners_.end())
+      continue;
+    auto actor = caf::actor_cast<caf::strong_actor_ptr>(known->second.who);
+    if (!actor || net::has_ended(actor.get()))
+      agent().claimant_terminated(claimant);
+    const net::guest last{std::move(actor)};
+  }
 }
 
 std::string agent_actor::locks_awaited_by(caf::actor_id actor) {

@@ -572,7 +572,7 @@ struct record_call {
 };
 
 /// An operator erases a put-once entry. It is refused as `conflict` if the entry exists, but
-/// differs from a condition that is set.
+/// differs from a condition that is set, and as `busy` if an actor of another node owns it.
 struct erase_entry {
   using reply = erase_report;
 

@@ -39,16 +39,48 @@ TEST_CASE("after a lost session an owned entry is back, or its owner is killed")
   const auto taken_is_killed = spawn_worker("taken");
   kit.wait_until("both are listed", [&] { return read("kept").found && read("taken").found; });
   const paxtor::admin admin{other.cluster()};
-  REQUIRE(wait<paxtor::erase_report>(admin.erase_entry(self, "workers", "taken")).ok());
-  REQUIRE(wait<document>(other.cluster().put(self, "workers", "taken", 2)).ok());
+  const auto refusal = wait<paxtor::erase_report>(admin.erase_entry(self, "workers", "taken"));
+  CHECK(refusal.code == paxtor::errc::busy);
 
-  kit.node("v1").crash();
-  kit.wait_until("the session is lost", [&] { return !home.cluster().status().lease.valid; });
-  kit.node("v1").restart();
+  {
+    // The node opens no new session while this lock owner lives.
+    const caf::scoped_actor slow{home.system()};
+    REQUIRE(wait<paxtor::grant>(home.cluster().lock(slow, "lock")).ok());
+    kit.node("v1").crash();
+    kit.wait_until("the session is lost", [&] { return !home.cluster().status().lease.valid; });
+    kit.node("v1").restart();
+    kit.wait_until("the session has expired", [&] { return !read("taken").found; });
+    REQUIRE(wait<document>(other.cluster().put(self, "workers", "taken", 2)).ok());
+  }
   kit.wait_until("one owner is killed", [&] { return taken_is_killed->load(); });
   kit.wait_until("the other is listed", [&] { return read("kept").found; });
   CHECK_FALSE(kept_is_killed->load());
   CHECK(read("taken").value == 2);
+}
+
+TEST_CASE("an owner that is restarted after its end gets its entry") {
+  paxtor::testing::test_cluster kit;
+  auto& home = kit.node("n1");
+  const auto api = home.cluster();
+  caf::scoped_actor supervisor{home.system()};
+  const auto worker = [api](caf::event_based_actor* self) {
+    return caf::behavior{[self, api](int value) {
+      auto answer = self->make_response_promise<int>();
+      api.put(self, "workers", "w", value, {.owned = true})
+        .then([answer](const document& entry) mutable { answer.deliver(entry.value.get<int>()); },
+              [answer](const caf::error& error) mutable { answer.deliver(error); });
+      return answer;
+    }};
+  };
+  for (int restart = 0; restart < 300; ++restart) {
+    const int value = restart / 2;
+    const auto owner = home.system().spawn(worker);
+    const auto stored = wait<int>(supervisor->request(owner, patience, value));
+    REQUIRE(stored.ok());
+    REQUIRE(stored.value == value);
+    caf::anon_send_exit(owner, caf::exit_reason::kill);
+    supervisor->wait_for(owner);
+  }
 }
 
 } // namespace owned_entry_test

@@ -5,6 +5,7 @@
 #include <limits>
 #include <variant>
 
+#include "libpaxtor/base/key_id.hpp"
 #include "test/sim/cases.hpp"
 #include "test/sim/describe.hpp"
 
@@ -343,7 +344,14 @@ verdict registry_checker::delivered(session_id session, const session::granted& 
                      + to_string(what.grant);
   if (!sessions_.is_open(session))
     return wrong("a grant only to an open session", about + ", but its session is over");
-  if (!locks_.holds({session, what.actor}, what.keys, what.grant, what.slots))
+  owner_id owner{session, what.actor};
+  // F5: a strict holder may hear of a grant that an earlier session of its node has got.
+  if (what.kind == registry::ownership::strict && !what.keys.empty())
+    for (const auto& held : locks_.holders_of(id_of_key(what.keys.front().text())))
+      if (held.strict && held.who.actor == what.actor
+          && sessions_.find(held.who.session)->node == sessions_.find(session)->node)
+        owner = held.who;
+  if (!locks_.holds(owner, what.keys, what.grant, what.slots))
     return wrong("a grant that was asked for", about + ", but the log does not say so");
   return {};
 }

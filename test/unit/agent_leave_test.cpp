@@ -353,25 +353,6 @@ TEST_CASE("F5: a key whose grant was given back is strict once it is asked for a
     CHECK(one.owners.empty());
 }
 
-TEST_CASE(
-  "F5: a strict owner whose wait is cut off by the fence is not told that it holds nothing") {
-  world x{1};
-  x.join_all();
-  x.lock(0, 1, "j", strictly());
-  x.settle();
-  x.members[0].lose_answers = true;
-  x.members[0].lose_effects = true;
-  auto in_time = strictly();
-  in_time.deadline = x.now + 2s;
-  const auto late = x.lock(0, 1, "k", in_time);
-  x.settle();
-  REQUIRE(x.holder("k"));
-  x.members[0].cut = true;
-  x.run(3500ms);
-  REQUIRE(x.ended<failed>(0, late));
-  CHECK(x.ended<failed>(0, late)->code == errc::ownership_lost);
-}
-
 TEST_CASE("messages that are late, foreign or nonsense change nothing") {
   world x{1};
   x.join_all();

@@ -154,6 +154,61 @@ TEST_CASE("F3: only its owner is told that an entry has the value that it has pu
   CHECK(cluster.value() == "1");
 }
 
+TEST_CASE("F3: a put waits until the log has the end of the owner before") {
+  entry_world cluster;
+  const local_actor_id old_owner{1};
+  std::string text = "1";
+  SUBCASE("with the same value") {}
+  SUBCASE("with another value") {
+    text = "2";
+  }
+  const registry::put next{{}, "workers", key("w"), text, 2};
+  REQUIRE(cluster.at(0).claimants_of(next) == std::vector{old_owner});
+  cluster.at(0).claimant_terminated(old_owner);
+  const auto id = cluster.put(0, 2, text);
+  // The report is lost once, so a put that only followed it would be first in the log.
+  cluster.members[0].cut = true;
+  cluster.exit(0, 1);
+  cluster.settle();
+  cluster.members[0].cut = false;
+  cluster.run(2s);
+  CHECK(cluster.ended<replied>(0, id));
+  CHECK(cluster.value() == text);
+  CHECK(cluster.at(0).claimants_of(next) == std::vector{local_actor_id{2}});
+}
+
+TEST_CASE("F3: a put that waits for an owner's end survives a lost session") {
+  entry_world cluster;
+  cluster.at(0).claimant_terminated(local_actor_id{1});
+  const auto id = cluster.put(0, 2, "2");
+  SUBCASE("the end is heard of before the loss") {
+    cluster.members[0].cut = true;
+    cluster.exit(0, 1);
+    cluster.lose_session();
+  }
+  SUBCASE("after the loss") {
+    cluster.lose_session();
+    cluster.exit(0, 1);
+  }
+  SUBCASE("in the next session") {
+    cluster.lose_session();
+    cluster.rejoin();
+    cluster.exit(0, 1);
+  }
+  cluster.rejoin();
+  CHECK(cluster.ended<replied>(0, id));
+  CHECK(cluster.value() == "2");
+}
+
+TEST_CASE("F3: a put waits for no owner of another key") {
+  entry_world cluster;
+  cluster.at(0).claimant_terminated(local_actor_id{1});
+  const auto id =
+    cluster.at(0).submit(cluster.now, registry::put{{}, "workers", key("v"), "1", 2}, {});
+  cluster.settle();
+  CHECK(cluster.ended<replied>(0, id));
+}
+
 TEST_CASE("F3: an owner whose key was taken meanwhile is stopped") {
   entry_world cluster;
   cluster.lose_session();

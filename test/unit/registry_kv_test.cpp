@@ -133,6 +133,30 @@ TEST_CASE("an erased entry no longer belongs to its owner") {
   CHECK(w.query(query_get{"b", key("x")})->value == "2");
 }
 
+TEST_CASE("F3: another node cannot erase an owned entry") {
+  erasing_world cluster;
+  const auto other = cluster.join("b");
+  cluster.ask(put{cluster.from(cluster.node), "b", key("x"), "1", 4});
+  cluster.ask(put{cluster.from(cluster.node), "b", key("unowned"), "1", {}});
+  const erase_entry erase{cluster.from(other), "b", key("x")};
+  CHECK(cluster.ask(erase).code == status::busy);
+  REQUIRE(cluster.reg.restore(cluster.reg.image()));
+  CHECK(cluster.ask(erase).code == status::busy);
+  CHECK(cluster.query(query_get{"b", key("x")}));
+  CHECK(cluster.erased({cluster.from(other), "b", key("unowned")}));
+  cluster.exit(cluster.node, 4);
+  CHECK_FALSE(cluster.erased({cluster.from(other), "b", key("x")}));
+}
+
+TEST_CASE("at level 6 any node erases an owned entry") {
+  world cluster{6};
+  const auto home = cluster.join("a");
+  const auto other = cluster.join("b");
+  cluster.ask(put{cluster.from(home), "b", key("x"), "1", 4});
+  CHECK(cluster.ask(erase_entry{cluster.from(other), "b", key("x")}).code == status::ok);
+  CHECK_FALSE(cluster.query(query_get{"b", key("x")}));
+}
+
 TEST_CASE("buckets are listed in pages, with their sizes") {
   erasing_world w;
   for (const auto* bucket : {"a", "b", "b/1", "b/2", "c"})

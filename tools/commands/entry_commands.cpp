@@ -112,12 +112,15 @@ int erase_many_entries(const erase_args& args, std::chrono::milliseconds patienc
   progress.step("erasing");
   list_options which{.prefix = args.prefix, .limit = 1000, .deadline = patience};
   std::uint64_t erased = 0;
+  std::uint64_t owned = 0;
   do {
     const auto page = ask_cluster<entry_list>(*node, patience, [&](caf::event_based_actor* self) {
       return node->api().list_entries(self, args.bucket, which);
     });
     for (const auto& report : ask_all<erase_report>(*node, page.entries, erase)) {
-      if (!report && code_of(report.error()) != errc::conflict)
+      if (!report && code_of(report.error()) == errc::busy)
+        ++owned;
+      else if (!report && code_of(report.error()) != errc::conflict)
         throw failure{report.error()};
       erased += report && report->erased ? 1 : 0;
     }
@@ -127,6 +130,11 @@ int erase_many_entries(const erase_args& args, std::chrono::milliseconds patienc
     print_json({{"bucket", args.bucket}, {"erased", erased}});
   else
     std::cout << "Entries erased: " << erased << ".\n";
+  flush_output();
+  if (owned > 0)
+    return complain("entries that living actors own, and were kept: " + std::to_string(owned)
+                      + "; stop their owners, which 'paxtor entries' shows",
+                    exit_busy);
   return exit_ok;
 }
 

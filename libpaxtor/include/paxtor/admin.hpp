@@ -139,9 +139,10 @@ public:
     return of_.submit(self, detail::set_state_quota_call(bytes, options));
   }
 
-  /// Erases a put-once entry, also an owned one. Answers an `erase_report`. With `if_since`, the
-  /// node sends the call again after a lost session, so `erased` can be false for its own erase.
-  /// ERRORS: conflict: the entry fails a condition of `options`; outcome_unknown.
+  /// Erases a put-once entry. Answers an `erase_report`. With `if_since`, the node sends the call
+  /// again after a lost session, so `erased` can be false for its own erase.
+  /// ERRORS: conflict: the entry fails a condition of `options`; busy: an actor of another node
+  /// owns it; outcome_unknown.
   template <class Self>
   auto erase_entry(Self&& self, std::string bucket, const key& k,
                    const erase_options& options = {}) const {

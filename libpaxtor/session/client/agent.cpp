@@ -153,8 +153,7 @@ void agent::cancel(time_point now, request_id id) {
 
 void agent::cancel_all(time_point now, const std::string& why) {
   begin(now);
-  for (const auto id : table_.ids())
-    requests_.give_up(id, why);
+  requests_.give_up_all(why);
 }
 
 void agent::leave(time_point now) {

@@ -59,6 +59,13 @@ public:
   /// False: the next request fails as `overloaded`.
   [[nodiscard]] bool has_room() const { return requests_.has_room(); }
   void owner_exited(time_point now, local_actor_id actor, std::string reason);
+  /// The actors of this node that own the entry which `put` names, or have asked for it.
+  [[nodiscard]] std::vector<local_actor_id> claimants_of(const registry::put& put) const {
+    return requests_.entries().claimants_of(put);
+  }
+  /// One of the `claimants_of` has terminated, and `owner_exited` will follow. Owned puts of its
+  /// keys wait until the log has its end.
+  void claimant_terminated(local_actor_id actor) { requests_.claimant_terminated(actor); }
   /// Submits a resolve.
   request_id resolve(time_point now, term name, registry::singleton_spec spec,
                      std::optional<time_point> deadline = {});

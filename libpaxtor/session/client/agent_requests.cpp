@@ -84,6 +84,13 @@ const registry::control* order_in(const request& asked) {
   return other != nullptr ? std::get_if<registry::control>(other->command.get()) : nullptr;
 }
 
+/// Null unless it is a put with an owner.
+const registry::put* owned_put_in(const request& asked) {
+  const auto* other = std::get_if<command_request>(&asked);
+  const auto* put = other != nullptr ? std::get_if<registry::put>(other->command.get()) : nullptr;
+  return put != nullptr && put->owner ? put : nullptr;
+}
+
 } // namespace
 
 agent_requests::agent_requests(agent_io& io, const session_state& session, session_owners& owners,
@@ -156,28 +163,32 @@ void agent_requests::queue(request_id id, const request& what) {
   if (level_needed(what) > session_.level && !canary("SENT_ABOVE_LEVEL")) {
     // V1. The level may have been raised a moment ago, so only a later renewal can refuse it.
     table_.hold_for_level(id, session_.lease.last_renewal());
-  } else if (waits_for_agent(what)) {
-    behind_agent_[*actor_of(what)].push_back(id);
+  } else if (const auto blocker = blocker_of(what); blocker.valid()) {
+    behind_agent_[blocker].push_back(id);
   } else if (const auto* name = std::get_if<resolve_request>(&what)) {
     table_.await_name(id, name->name);
     names_.resolve(*name);
   } else if (const auto* lock = std::get_if<acquire_request>(&what)) {
     io_.commands.push(lock->command, id);
   } else if (const auto* other = std::get_if<command_request>(&what)) {
+    if (const auto* put = owned_put_in(what))
+      entries_.claim(*put);
     io_.commands.push(other->command, id);
   } else {
     to_ask_.insert(id);
   }
 }
 
-bool agent_requests::waits_for_agent(const request& asked) const {
+local_actor_id agent_requests::blocker_of(const request& asked) const {
   const auto actor = actor_of(asked);
   if (!actor)
-    return false;
-  const auto* other = std::get_if<command_request>(&asked);
-  const bool is_put = other != nullptr && std::holds_alternative<registry::put>(*other->command);
-  return (giving_back_.contains(*actor) && !canary("LOCK_OVERTAKES_GIVE_BACK"))
-         || (is_put && entries_.is_restoring(*actor));
+    return {};
+  if (giving_back_.contains(*actor) && !canary("LOCK_OVERTAKES_GIVE_BACK"))
+    return *actor;
+  const auto* put = owned_put_in(asked);
+  if (put == nullptr)
+    return {};
+  return entries_.is_restoring(*actor) ? *actor : entries_.predecessor_of(*put);
 }
 
 void agent_requests::release_behind_agent(local_actor_id actor) {
@@ -206,12 +217,14 @@ void agent_requests::grant(request_id id, token with, std::vector<std::uint32_t>
     id, session::granted{id, what.actor, with, std::move(what.keys), what.kind, std::move(slots)});
 }
 
-void agent_requests::owner_ended(local_actor_id actor) {
+void agent_requests::owner_ended(local_actor_id actor, bool is_reported) {
   // R1: never sent (again); a copy on its way finds its owner ended.
   for (const auto id : table_.of_actor(actor))
     abandon(id, errc::ownership_lost, "the actor has ended");
   entries_.on_owner_ended(actor);
-  behind_agent_.erase(actor);
+  if (!is_reported)
+    entries_.on_end_logged(actor);
+  release_behind_agent(actor);
 }
 
 bool agent_requests::perhaps_done(request_id id) const {
@@ -226,6 +239,7 @@ void agent_requests::abandon(request_id id, errc code, std::string detail) {
   const bool unknown = perhaps_done(id);
   io_.commands.drop(id);
   to_ask_.erase(id);
+  lost_.erase(id);
   table_.fail(id, unknown ? errc::outcome_unknown : code, std::move(detail));
 }
 
@@ -263,6 +277,15 @@ void agent_requests::session_lost() {
     if (std::holds_alternative<registry::owner_exited>(*x.what))
       io_.commands.push(std::move(x.what));
   }
+  for (const auto id : table_.ids()) {
+    const auto* lock = std::get_if<acquire_request>(table_.find(id));
+    if (lock == nullptr || lock->command.kind != registry::ownership::strict
+        || (!sent.contains(id) && !lock->queued_as.valid()))
+      continue;
+    if (const auto outlived = owners_.outlived_by(lock->command.actor);
+        outlived.valid() && !canary("LOST_STRICT_ACQUIRE_FAILS"))
+      lost_.add(id, outlived);
+  }
   table_.unqueue_all();
   behind_starts_.clear();
   giving_back_.clear();
@@ -270,11 +293,10 @@ void agent_requests::session_lost() {
   if (!session_.leave_by)
     entries_.restore_all();
   for (const auto id : table_.ids()) {
-    if (table_.is_held(id))
+    if (table_.is_held(id) || lost_.contains(id))
       continue;
     auto& what = *table_.find(id);
     if (const auto* lock = std::get_if<acquire_request>(&what)) {
-      // First: a grant that nobody heard of stays with a strict owner (F5).
       if (auto why = owners_.why_not(lock->command.actor)) {
         table_.fail(id, errc::ownership_lost, std::move(*why));
         continue;
@@ -321,8 +343,8 @@ void agent_requests::tick() {
 
 void agent_requests::give_up(request_id id, std::string why) {
   auto* what = table_.find(id);
-  if (what == nullptr)
-    return; // It has its outcome.
+  if (what == nullptr || lost_.contains(id))
+    return; // It has its outcome, or only the cluster can tell which.
   if (std::holds_alternative<resolve_request>(*what)
       || std::holds_alternative<ask_request>(*what)) {
     to_ask_.erase(id);
@@ -356,6 +378,12 @@ void agent_requests::give_up(request_id id, std::string why) {
   }
   table_.withdraw(id, io_.now + withdraw_patience, std::move(why));
   withdraw_if_queued(id, *lock);
+}
+
+void agent_requests::give_up_all(const std::string& why) {
+  lost_.give_up_all(why);
+  for (const auto id : table_.ids())
+    give_up(id, why);
 }
 
 void agent_requests::withdraw_if_queued(request_id id, acquire_request& what) {
@@ -426,8 +454,11 @@ void agent_requests::answered(request_id id, const registry::command& was,
   if (unsettled_.erase(id) != 0)
     ask_unsent();
   if (const auto* exit = std::get_if<registry::owner_exited>(&was)) {
-    if (exit->owner_session == session_.id && giving_back_.erase(exit->actor) != 0)
+    if (exit->owner_session == session_.id) {
+      giving_back_.erase(exit->actor);
+      entries_.on_end_logged(exit->actor);
       release_behind_agent(exit->actor);
+    }
   } else if (const auto* put = std::get_if<registry::put>(&was)) {
     // A put that has timed out is still answered, perhaps after its owner's end.
     if (const auto owner = put->owning_actor(); owners_.is_known(owner)) {
@@ -489,6 +520,7 @@ bool agent_requests::first_sent(const command_queue::item& one) {
 }
 
 void agent_requests::flush() {
+  lost_.send_queries();
   submit batch;
   std::size_t bytes = 0;
   for (auto& [command, patient] : io_.commands.take(
@@ -517,6 +549,11 @@ ask_request& agent_requests::question(request_id id) {
 
 void agent_requests::answered(const read_answer& what) {
   const request_id id{what.id};
+  // I18: no grant is told without a lease.
+  if (lost_.contains(id) && session_.usable(io_.now)) {
+    lost_.on_answer(what);
+    return;
+  }
   if (table_.asks().count(id) == 0) {
     ++io_.dropped;
     return;

@@ -11,6 +11,7 @@
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/session/client/agent_io.hpp"
+#include "libpaxtor/session/client/lost_acquires.hpp"
 #include "libpaxtor/session/client/owned_entries.hpp"
 #include "libpaxtor/session/client/request_table.hpp"
 #include "libpaxtor/session/client/resend_rule.hpp"
@@ -40,8 +41,13 @@ public:
   request_id admit(request what, local_actor_id asker);
   /// The deadline has passed, or it was cancelled.
   void give_up(request_id id, std::string why);
-  /// No actor is left that wants the outcome.
-  void owner_ended(local_actor_id actor);
+  /// L5: the cluster will not answer any more.
+  void give_up_all(const std::string& why);
+  /// No actor is left that wants the outcome. `is_reported`: `owner_exited` is on its way for the
+  /// present session.
+  void owner_ended(local_actor_id actor, bool is_reported);
+  void claimant_terminated(local_actor_id actor) { entries_.on_terminated(actor); }
+  [[nodiscard]] const owned_entries& entries() const { return entries_; }
   void fail_all(errc code, const std::string& detail);
   /// F1: these actors are being stopped, and one that waits for an answer may not notice that. So
   /// their open requests fail, and so do those that they make from now on.
@@ -98,9 +104,9 @@ private:
   /// only whole owners. So this does nothing if the actor has or wants anything else, and the
   /// acquires then wait for their answers or for the end of the session.
   void give_back(local_actor_id actor);
-  /// True if the request must not overtake what the agent has sent in its owner's name: that could
-  /// free its grant, or take its entry for another owner's.
-  [[nodiscard]] bool waits_for_agent(const request& asked) const;
+  /// The actor in whose name the agent sends a command that this request must not overtake. That
+  /// command could free the request's grant, or put or erase its entry. Not valid(): none.
+  [[nodiscard]] local_actor_id blocker_of(const request& asked) const;
   void release_behind_agent(local_actor_id actor);
   /// Notes whose command is sent, and returns whether the leader may let it rest for a tick
   /// (submit::patient).
@@ -122,9 +128,10 @@ private:
   /// R18: the requests that wait for a start, and when each was made.
   std::map<request_id, time_point> behind_starts_;
   owned_entries entries_{io_, table_};
+  lost_acquires lost_{io_, table_};
   /// The actors whose `give_back` has no answer yet.
   std::set<local_actor_id> giving_back_;
-  /// By owner, the requests for which `waits_for_agent` was true.
+  /// The requests that wait, by their `blocker_of`.
   std::map<local_actor_id, std::vector<request_id>> behind_agent_;
   resend_rule rule_;
   time_point look_again_at_{};

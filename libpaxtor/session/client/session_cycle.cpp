@@ -256,8 +256,9 @@ bool session_cycle::all_ended(std::optional<session_id> which) const {
 
 void session_cycle::owner_ended(local_actor_id actor, std::string reason) {
   reason.resize(std::min(reason.size(), registry::max_text_bytes));
+  const bool is_reported = all_.owners.is_known(actor) && session_.at == session_phase::open;
   const bool freed = all_.owners.ended(actor, reason);
-  all_.requests.owner_ended(actor);
+  all_.requests.owner_ended(actor, is_reported);
   // The last strict owner may have been all that kept a session from being closed.
   if (session_.at == session_phase::closing && freed && all_ended(session_.id))
     drive();

@@ -16,6 +16,11 @@ std::optional<std::string> session_owners::why_not(local_actor_id actor) const {
   return std::nullopt;
 }
 
+session_id session_owners::outlived_by(local_actor_id actor) const {
+  const auto old = in_lost(actor);
+  return old != old_strict_.end() && !ending_.contains(actor) ? old->session : session_id{};
+}
+
 std::set<owner_id>::const_iterator session_owners::in_lost(local_actor_id actor) const {
   constexpr local_actor_id last{~std::uint64_t{0}};
   // There are many owners, and few sessions.

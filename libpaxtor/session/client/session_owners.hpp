@@ -27,6 +27,9 @@ public:
 
   /// Why this actor may not lock now; nullopt: it may.
   [[nodiscard]] std::optional<std::string> why_not(local_actor_id actor) const;
+  /// F5: the lost session in which this actor holds strict locks. Not valid() if there is none, or
+  /// if the actor is being stopped.
+  [[nodiscard]] session_id outlived_by(local_actor_id actor) const;
   /// A command that names the actor is sent for the first time. `kind`: of the lock that it asks
   /// for, if it does. Returns true if no command named the actor before.
   bool sent(local_actor_id actor, std::optional<registry::ownership> kind);
