@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "libpaxtor/base/key_id.hpp"
 #include "test/sim/describe.hpp"
 #include "test/sim/process.hpp"
 
@@ -236,7 +237,8 @@ void actor_model::granted(local_actor_id id, actor& who, const session::granted&
     // R12: each slot is a resource. An exclusive holder excludes the first few of them.
     const auto end = who.holders == 1 && all_.how.sharing ? 8 : slot + 1;
     for (auto claimed = slot; claimed < end; ++claimed) {
-      const auto resource = key.text() + (claimed > 0 ? " slot " + std::to_string(claimed) : "");
+      const auto resource =
+        id_of_key(key.text()) + (claimed > 0 ? " slot " + std::to_string(claimed) : "");
       all_.judge.hear(
         all_.exclusion.granted(all_.events.now(), "key " + resource, me(id), what.grant));
       if (std::find(who.owns.begin(), who.owns.end(), resource) == who.owns.end())

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "libpaxtor/base/key_id.hpp"
 #include "libpaxtor/registry/reports.hpp"
 
 namespace paxtor::sim {
@@ -55,8 +56,9 @@ void event_checker::shared_by(const std::string& key, const std::vector<holder>&
 
 verdict event_checker::lock_event(const event& what) {
   const owner_id who{session_id{what.who.session}, local_actor_id{what.who.actor}};
-  const auto seat = what.key + '\n' + to_string(who);
-  auto& changes = expected_[expected_.contains(seat) ? seat : what.key];
+  const auto id = id_of_key(what.key);
+  const auto seat = id + '\n' + to_string(who);
+  auto& changes = expected_[expected_.contains(seat) ? seat : id];
   while (!changes.empty()) {
     const auto next = changes.front();
     changes.pop_front();

@@ -99,6 +99,8 @@ struct knobs {
   unsigned try_percent = 0;
   unsigned deadline_percent = 0;
   unsigned strict_percent = 0;
+  /// R23, never drawn: of lock requests name numbers, and spell each as `42` or as `"42"`.
+  unsigned spelling_percent = 0;
   /// R12 to R14: actors also share, observe and delay locks. It follows from the seed's number.
   bool sharing = false;
   unsigned put_percent = 0;
@@ -280,6 +282,7 @@ void knobs::each(Self& self, F&& f) {
   f("try_percent", self.try_percent);
   f("deadline_percent", self.deadline_percent);
   f("strict_percent", self.strict_percent);
+  f("spelling_percent", self.spelling_percent);
   f("sharing", self.sharing);
   f("put_percent", self.put_percent);
   f("ask_percent", self.ask_percent);

@@ -3,14 +3,17 @@
 #include <algorithm>
 #include <utility>
 
+#include "libpaxtor/base/key_id.hpp"
+
 namespace paxtor::sim {
 
 namespace {
 
+/// R23: the model knows a lock by its id, however a request spells it.
 std::vector<std::string> texts(const std::vector<term>& keys) {
   std::vector<std::string> out;
   for (const auto& key : keys)
-    out.push_back(key.text());
+    out.push_back(id_of_key(key.text()));
   return out;
 }
 
@@ -175,7 +178,7 @@ verdict lock_model::granted(index at, owner_id who, const registry::lock_granted
                  about + " was granted, but does not wait any more, or never did");
   if (paused_)
     return wrong("new cluster", about + " was granted before `begin`");
-  if (texts(what.keys) != wait->keys)
+  if (!std::ranges::is_permutation(texts(what.keys), wait->keys))
     return wrong("all keys at once", about + " was granted, but asked for " + joined(wait->keys));
   if (!can_have(wait->keys, who))
     return wrong("first come, first served", about + " was granted out of turn");
@@ -341,7 +344,7 @@ bool lock_model::holds(owner_id who, const std::vector<term>& keys, token grant,
                        const slot_list& slots) const {
   token highest;
   for (std::size_t n = 0; n < keys.size(); ++n) {
-    const auto* held = mine(keys[n].text(), who);
+    const auto* held = mine(id_of_key(keys[n].text()), who);
     if (held == nullptr || held->slot != (slots.empty() ? 0 : slots.at(n)))
       return false;
     highest = std::max(highest, held->grant);

@@ -32,6 +32,23 @@ step draw_acquire(generator& random, const knobs& how, bool strict) {
   return out;
 }
 
+/// R23: replaces each key with a number, in either spelling. Returns false if it leaves them.
+bool draw_spellings(generator& random, const knobs& how, step& acquire) {
+  if (how.spelling_percent == 0 || !random.chance(how.spelling_percent))
+    return false;
+  std::set<std::uint64_t> ids;
+  for (auto left = acquire.keys.size(); left > 0; --left)
+    ids.insert(random.below(how.keys));
+  acquire.keys.clear();
+  for (const auto id : ids) {
+    // A cluster that begins with an old log may be below the level at which both are one lock.
+    const std::string quote = how.old_slots == 0 && random.chance(50) ? "\"" : "";
+    acquire.keys.push_back(term::from_canonical(quote + std::to_string(id) + quote));
+  }
+  std::sort(acquire.keys.begin(), acquire.keys.end());
+  return true;
+}
+
 step draw_work(generator& random, const knobs& how) {
   step out;
   out.time = draw_around(random, how.hold);
@@ -107,7 +124,8 @@ script draw_script(generator& random, const knobs& how) {
   if (!out.empty() && random.chance(50))
     return out;
   out.push_back(draw_acquire(random, how, strict));
-  if (how.state && random.chance(how.keep_percent)) {
+  const bool is_spelled = draw_spellings(random, how, out.back());
+  if (!is_spelled && how.state && random.chance(how.keep_percent)) {
     step keep;
     keep.what = step::kind::keep;
     keep.keys = {out.back().keys.front()};
@@ -117,6 +135,7 @@ script draw_script(generator& random, const knobs& how) {
   // Nested: may close a cycle with another actor, which must then be refused (R3).
   for (unsigned depth = 0; depth < 3 && random.chance(how.nested_percent); ++depth) {
     out.push_back(draw_acquire(random, how, strict));
+    draw_spellings(random, how, out.back());
     out.push_back(draw_work(random, how));
   }
   return out;

@@ -101,11 +101,12 @@ TEST_CASE("world: runs do what they are for") {
 namespace {
 
 /// No run may have a finding.
-stats counts_of_runs_with(const std::string& feature, std::uint64_t seeds) {
+stats counts_of_runs_with(const std::string& feature, std::uint64_t seeds,
+                          const std::string& value = "1") {
   install_check_handler();
   run_options options;
   options.steps = 10'000;
-  options.differs.set = {{feature, "1"}};
+  options.differs.set = {{feature, value}};
   stats all;
   for (options.seed = 1; options.seed <= seeds; ++options.seed) {
     const auto result = run(options);
@@ -139,6 +140,10 @@ TEST_CASE("world: readers of the feed meet every kind of change") {
   CHECK(all.feed_erases > 10);
   CHECK(all.feed_clears > 3);
   CHECK(all.feed_spills > 50);
+}
+
+TEST_CASE("world: both spellings of an id are one lock") {
+  CHECK(counts_of_runs_with("spelling_percent", 6, "100").grants > 50);
 }
 
 TEST_CASE("world: promises are kept, and broken") {
