@@ -9,6 +9,7 @@
 #include <paxtor/testing.hpp>
 
 #include "libpaxtor/session/durable/message_order.hpp"
+#include "net/caf/runtime/error_marks.hpp"
 #include "test/actors/nodes.hpp"
 
 namespace refused_message_test {
@@ -35,6 +36,8 @@ caf::behavior make_courier(paxtor::durable<int>* self) {
         promise.deliver(answer);
         return promise;
       }
+      if (answer == "lost reply")
+        return paxtor::net::lost_reply("was not returned");
       if (answer == "error")
         return paxtor::make_app_error("closed", "the account is closed");
       if (answer == "large error")
@@ -65,6 +68,9 @@ TEST_CASE("refused messages: any error keeps a one-way message, and no value doe
   }
   SUBCASE("a promise") {
     answer = "promise";
+  }
+  SUBCASE("what a host of 0.9.0 answers for a promise") {
+    answer = "lost reply";
   }
   courier_runs = 0;
   test_cluster cluster{{.voters = 1, .nodes = 0, .configure = add_courier}};
