@@ -1,5 +1,6 @@
 #include "actors/durable/ack_errand.hpp"
 
+#include <chrono>
 #include <optional>
 #include <string>
 #include <utility>
@@ -9,8 +10,10 @@
 #include <paxtor/detail/requests.hpp>
 #include <paxtor/error.hpp>
 
+#include "actors/client/call.hpp"
 #include "actors/durable/save_messages.hpp"
 #include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/base/key_id.hpp"
 #include "libpaxtor/session/durable/sleeping_inbox.hpp"
 
 namespace paxtor::detail {
@@ -47,6 +50,22 @@ result<session::delivery_reply> reply_of_delivery(const caf::message& values) {
   return problem{"the receiver is no durable singleton"};
 }
 
+void ask_for_twin(const actors::message_post& post, const caf::actor_addr& agent, const term& name,
+                  const std::string& type, std::function<void(result<std::optional<term>>)> done) {
+  if (!has_other_spellings(name))
+    return done(std::optional<term>{});
+  constexpr std::chrono::milliseconds patience{5000};
+  const auto question = make_call(registry::query{registry::query_name{name, type}}, patience);
+  post.to_actor(
+    agent, caf::make_message(question), [name, done = std::move(done)](const caf::message& reply) {
+      if (!reply.match_elements<std::optional<singleton_report>>())
+        return done(problem_of_reply(reply));
+      const auto& twin = reply.get_as<std::optional<singleton_report>>(0);
+      done(twin && twin->name != name.text() ? std::optional{term::from_canonical(twin->name)}
+                                             : std::nullopt);
+    });
+}
+
 actors::message_post::reply_handler ack_errand::then(step next) {
   return [self = shared_from_this(), next](const caf::message& reply) { ((*self).*next)(reply); };
 }
@@ -74,15 +93,29 @@ void ack_errand::on_state(const caf::message& reply) {
   if (!reply.match_elements<std::optional<stored_state>>())
     return task_.done(problem_of_reply(reply));
   const auto& state = reply.get_as<std::optional<stored_state>>(0);
-  auto command = state && state->type == task_.spec.type
-                   ? session::save_that_forgets(*state, task_.content.answered)
-                   : std::nullopt;
+  if (!state || state->type != task_.spec.type)
+    return follow_twin();
+  auto command = session::save_that_forgets(*state, task_.content.answered);
   if (!command)
     return task_.done(session::delivery_reply{});
   save_ = std::move(*command);
   post_->to_actor(agent_,
                   caf::make_message(cluster_request{cluster_request::instance_of{task_.receiver}}),
                   then(&ack_errand::on_location));
+}
+
+void ack_errand::follow_twin() {
+  if (std::exchange(has_followed_twin_, true))
+    return task_.done(session::delivery_reply{});
+  ask_for_twin(*post_, agent_, task_.receiver, task_.spec.type,
+               [self = shared_from_this()](const result<std::optional<term>>& twin) {
+                 if (!twin)
+                   return self->task_.done(problem{twin.why()});
+                 if (!twin->has_value())
+                   return self->task_.done(session::delivery_reply{});
+                 self->task_.receiver = **twin;
+                 self->begin();
+               });
 }
 
 void ack_errand::on_location(const caf::message& reply) {

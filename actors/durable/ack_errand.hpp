@@ -5,6 +5,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 
 #include <caf/actor_addr.hpp>
 #include <caf/message.hpp>
@@ -20,6 +21,11 @@ using delivery_atom = atom<"pxDelivery">;
 
 [[nodiscard]] caf::message request_of_delivery(const session::delivery& content);
 [[nodiscard]] result<session::delivery_reply> reply_of_delivery(const caf::message& values);
+
+/// R23: asks for the spelling of `name` that names the singleton of this type. `done` gets none if
+/// there is no other one. It is not called if the node has left.
+void ask_for_twin(const actors::message_post& post, const caf::actor_addr& agent, const term& name,
+                  const std::string& type, std::function<void(result<std::optional<term>>)> done);
 
 /// An instance that this node is connected to gets the acks as usual. Without an instance, the
 /// errand erases the answers from the saved state itself. Each step runs on the thread that has
@@ -49,6 +55,8 @@ private:
   void on_instance_replied(const caf::message& reply);
   void read_state();
   void on_state(const caf::message& reply);
+  /// The answers are in the state of the singleton that has received the messages.
+  void follow_twin();
   void on_location(const caf::message& reply);
   void on_saved(const caf::message& reply);
   /// By an ordinary handle, which starts the receiver if it does not run.
@@ -60,6 +68,7 @@ private:
   order task_;
   /// An instance has refused the acks or was lost, so it is probably ending.
   bool has_met_instance_ = false;
+  bool has_followed_twin_ = false;
   registry::save save_;
 };
 

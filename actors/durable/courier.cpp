@@ -13,6 +13,7 @@
 #include "actors/durable/durable_core.hpp"
 #include "actors/durable/job_pool.hpp"
 #include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/base/key_id.hpp"
 #include "libpaxtor/paxos/visit.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "libpaxtor/session/durable/row_names.hpp"
@@ -99,6 +100,27 @@ std::string error_of_job(const result<caf::message>& outcome) {
     return outcome.why();
   const auto error = error_in_answer(*outcome);
   return error ? describe(error) : std::string{};
+}
+
+/// R23: a sender cannot mend the key of a saved message. So a delivery that the cluster refuses
+/// goes to the spelling that names its singleton. Each try asks anew, as an erase can change it.
+actors::message_post::reply_handler
+deliver_to_twin_if_refused(const std::shared_ptr<const actors::message_post>& post,
+                           const caf::actor_addr& agent, const term& name,
+                           const registry::singleton_spec& spec, const caf::message& request,
+                           actors::message_post::reply_handler done) {
+  if (!has_other_spellings(name))
+    return done;
+  return [=, done = std::move(done)](caf::message reply) {
+    if (code_of(error_in_answer(reply)) != errc::type_mismatch)
+      return done(std::move(reply));
+    ask_for_twin(*post, agent, name, spec.type, [=](const result<std::optional<term>>& twin) {
+      if (twin && twin->has_value())
+        (void)post->to_name(**twin, spec, request, done);
+      else
+        done(reply);
+    });
+  };
 }
 
 void tell_end_of_try(const caf::actor_addr& instance, auto ended) {
@@ -209,8 +231,10 @@ std::optional<problem> courier::send(const std::string& lane,
     tell_end_of_try(instance, actors::try_ended{lane, reply_of_delivery(values),
                                                 may_have_reached_handler(values)});
   };
-  to->handle =
-    post_->to_name(to->name, to->spec, request_of_delivery(next.content), std::move(on_reply));
+  auto request = request_of_delivery(next.content);
+  auto done =
+    deliver_to_twin_if_refused(post_, agent_, to->name, to->spec, request, std::move(on_reply));
+  to->handle = post_->to_name(to->name, to->spec, std::move(request), std::move(done));
   if (!to->handle)
     return problem{"this node has left the cluster"};
   return std::nullopt;

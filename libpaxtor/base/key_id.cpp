@@ -1,7 +1,9 @@
 #include "libpaxtor/base/key_id.hpp"
 
 #include <algorithm>
+#include <cstddef>
 #include <utility>
+#include <vector>
 
 #include <nlohmann/json.hpp>
 
@@ -12,6 +14,9 @@
 namespace paxtor {
 
 namespace {
+
+/// For so many values, trying all spellings is cheaper than asking for their prefix.
+constexpr std::size_t max_values_without_prefix = 2;
 
 /// A number, `true`, `false` or `null` in a key, with or without quotes.
 struct key_value {
@@ -74,17 +79,19 @@ std::vector<key_value> values_in_key(std::string_view key, bool with_bare) {
   return values;
 }
 
-/// `is_quoted` gets a position in `values`.
-std::string respell(std::string_view key, const std::vector<key_value>& values,
-                    const auto& is_quoted) {
+/// How `text` is written within a JSON string. Canonical JSON has no control characters.
+std::string escape_key_text(std::string_view text) {
   std::string result;
-  std::size_t copied = 0;
-  for (std::size_t i = 0; i < values.size(); ++i) {
-    result += key.substr(copied, values[i].begin - copied);
-    result += is_quoted(i) ? '"' + word_of_key(values[i].bare) + '"' : values[i].bare;
-    copied = values[i].end;
+  for (const char next : text) {
+    if (next == '"' || next == '\\')
+      result += '\\';
+    result += next;
   }
-  return result += key.substr(copied);
+  return result;
+}
+
+bool is_structured_key(std::string_view key) {
+  return key.starts_with('[') || key.starts_with('{');
 }
 
 /// The string, array or object whose JSON text the string `key` holds, if there is one.
@@ -111,28 +118,64 @@ std::optional<std::string> bare_spelling(std::string_view key) {
   const auto quoted = values_in_key(key, false);
   if (quoted.empty())
     return std::nullopt;
-  return respell(key, quoted, [](std::size_t) { return false; });
+  std::string result;
+  std::size_t copied = 0;
+  for (const auto& value : quoted) {
+    result.append(key.substr(copied, value.begin - copied)).append(value.bare);
+    copied = value.end;
+  }
+  return result += key.substr(copied);
 }
 
-std::vector<term> other_spellings(const term& key) {
-  const auto inner = key_in_string(key.text());
-  const auto& text = inner ? *inner : key.text();
-  std::vector<term> result;
-  const auto add = [&](std::string spelling) {
-    if (spelling != key.text() && spelling.size() <= max_term_bytes)
-      result.push_back(term::from_canonical(std::move(spelling)));
-  };
+std::optional<term> findable_spelling(const term& key) {
+  auto inner = key_in_string(key.text());
+  if (!inner || (is_structured_key(*inner) && key.text() == '"' + escape_key_text(*inner) + '"'))
+    return std::nullopt;
+  return term::from_canonical(std::move(*inner));
+}
+
+bool has_other_spellings(const term& key) {
+  return !key.text().starts_with('"') || bare_spelling(key.text()).has_value();
+}
+
+std::optional<term>
+find_other_spelling(const term& key, const std::function<bool(const term&)>& is_wanted,
+                    const std::function<bool(const std::string&)>& may_have_prefix) {
+  if (!has_other_spellings(key))
+    return std::nullopt;
+  const auto text = key_in_string(key.text()).value_or(key.text());
   const auto values = values_in_key(text, true);
-  if (values.size() > max_mixed_values) {
-    for (const bool quoted : {false, true})
-      add(respell(text, values, [quoted](std::size_t) { return quoted; }));
-  } else if (inner || !values.empty()) {
-    for (std::size_t quotes = 0; quotes < std::size_t{1} << values.size(); ++quotes)
-      add(respell(text, values, [quotes](std::size_t i) { return (quotes >> i & 1U) != 0; }));
+  /// A spelling up to the value `next`.
+  struct beginning {
+    std::string text;
+    std::size_t next = 0;
+    bool is_in_string = false;
+  };
+  std::vector<beginning> open;
+  if (is_structured_key(text))
+    open.push_back({"\"", 0, true});
+  open.emplace_back();
+  while (!open.empty()) {
+    auto head = std::move(open.back());
+    open.pop_back();
+    const auto written = [&head](const std::string& part) {
+      return head.is_in_string ? escape_key_text(part) : part;
+    };
+    const auto left = values.size() - head.next;
+    const auto from = head.next > 0 ? values[head.next - 1].end : 0;
+    const auto to = left > 0 ? values[head.next].begin : text.size();
+    head.text += written(text.substr(from, to - from));
+    if (left == 0) {
+      auto spelling = term::from_canonical(head.text + (head.is_in_string ? "\"" : ""));
+      if (spelling != key && spelling.text().size() <= max_term_bytes && is_wanted(spelling))
+        return spelling;
+    } else if (left <= max_values_without_prefix || may_have_prefix(head.text)) {
+      const auto& bare = values[head.next].bare;
+      for (const auto& value : {'"' + word_of_key(bare) + '"', bare})
+        open.push_back({head.text + written(value), head.next + 1, head.is_in_string});
+    }
   }
-  if (text.starts_with('[') || text.starts_with('{'))
-    add(nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
-  return result;
+  return std::nullopt;
 }
 
 std::string shell_word_of_key(std::string_view key) {

@@ -8,19 +8,15 @@
 /// `null`, at any depth. A string that holds the JSON text of a key spells that key's id too.
 /// Log entries are applied by these functions, so their results must never change.
 
-#include <cstddef>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "libpaxtor/base/term.hpp"
 
 namespace paxtor {
-
-/// `other_spellings` mixes quoted and bare values in keys that have at most this many.
-inline constexpr std::size_t max_mixed_values = 4;
 
 /// The spelling with the fewest quotes, which stands for the id. None: `key` is that spelling.
 /// `key` is canonical JSON. Any other text gives some result, too.
@@ -32,9 +28,21 @@ inline constexpr std::size_t max_mixed_values = 4;
   return unquoted ? std::move(*unquoted) : std::string{key};
 }
 
-/// The keys to look for in a table that has no index of ids. Each costs a look-up, so it leaves out
-/// the improbable ones: for a plain string, such as `"apple"`, there are none.
-[[nodiscard]] std::vector<term> other_spellings(const term& key);
+/// A string can hold the JSON of a key in endless ways, so `find_other_spelling` looks for only
+/// one: the canonical text of an array or object. For each other such string, this returns the key
+/// that it holds. A table without an index of ids must store that key in its place.
+[[nodiscard]] std::optional<term> findable_spelling(const term& key);
+
+/// False if `find_other_spelling` has nothing to look for, as for the plain string `"apple"`.
+[[nodiscard]] bool has_other_spellings(const term& key);
+
+/// Searches a sorted table: calls `is_wanted` with the other spellings of `key`, in a fixed order,
+/// and returns the first that it accepts. A number costs one call. In a key with many numbers, it
+/// skips the spellings whose beginning `may_have_prefix` denies, so the work grows with the similar
+/// keys of the table. That function may err towards true, which never changes the result.
+[[nodiscard]] std::optional<term>
+find_other_spelling(const term& key, const std::function<bool(const term&)>& is_wanted,
+                    const std::function<bool(const std::string&)>& may_have_prefix);
 
 /// The word that `term::from_user` reads as this key, with the quotes that a shell needs.
 [[nodiscard]] std::string shell_word_of_key(std::string_view key);

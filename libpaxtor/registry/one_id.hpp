@@ -1,12 +1,11 @@
 #pragma once
 
 /// \file
-/// R23: keys that spell one id (key_id.hpp) are one lock, and only one of them names a singleton of
-/// a type, the state of a lock, or an entry of a bucket.
+/// R23: keys that spell one id (key_id.hpp) are one lock, with one state, and one entry of a
+/// bucket. Only one of them names a singleton of a type.
 
 #include <cstdint>
 #include <string>
-#include <string_view>
 
 #include "libpaxtor/base/term.hpp"
 
@@ -15,7 +14,8 @@ namespace paxtor::registry {
 /// Below this level, each spelling is a key of its own.
 inline constexpr std::uint64_t one_id_level = 7;
 
-/// The refusal of `key`, because `twin` names this `thing`, such as "an entry".
-[[nodiscard]] std::string describe_twin(std::string_view thing, const term& key, const term& twin);
+/// Tells people to write `twin` in place of `key`. `type` is that of the singleton that `twin`
+/// names; empty: it names none yet, and is the `findable_spelling`.
+[[nodiscard]] std::string describe_twin(const term& key, const term& twin, const std::string& type);
 
 } // namespace paxtor::registry

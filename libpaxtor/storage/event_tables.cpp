@@ -367,8 +367,16 @@ key_history event_tables::find(const registry::query_history& what, key_history 
   auto& owners = known.owners;
   std::uint64_t looked = 0;
   // R23: a lock's events have the spelling of its record.
-  auto spellings = other_spellings(what.key);
-  spellings.insert(spellings.begin(), what.key);
+  std::vector<term> spellings{what.key};
+  const auto collect = [&spellings](const term& spelling) {
+    spellings.push_back(spelling);
+    return false;
+  };
+  (void)find_other_spelling(what.key, collect, [this](const std::string& prefix) {
+    auto next = db_.use("SELECT key FROM keys WHERE key >= ? ORDER BY key LIMIT 1");
+    next.bind(std::string_view{prefix});
+    return next.step() && next.bytes(0).starts_with(prefix);
+  });
   for (const auto& key : spellings) {
     auto row = db_.use("SELECT body FROM keys JOIN events USING(id) WHERE key = ? "
                        "ORDER BY id DESC");

@@ -30,11 +30,46 @@ term json_key(const std::string& json) {
   return *result;
 }
 
+/// What the search looks up in a table that may have any key.
 std::set<std::string> spellings(const std::string& json) {
   std::set<std::string> result;
-  for (const auto& other : other_spellings(json_key(json)))
+  const auto collect = [&result](const term& other) {
     CHECK(result.insert(other.text()).second);
+    return false;
+  };
+  CHECK_FALSE(find_other_spelling(json_key(json), collect, [](const auto&) { return true; }));
   return result;
+}
+
+/// The numbers from 0 to 39 as an array, with every `step`th in quotes.
+std::string many_numbers(int step) {
+  std::string result;
+  for (int i = 0; i < 40; ++i) {
+    const std::string quote = i % step == 0 ? "\"" : "";
+    result.append(i == 0 ? "[" : ",").append(quote).append(std::to_string(i)).append(quote);
+  }
+  return result + "]";
+}
+
+/// Each has two spellings of one id.
+std::vector<std::vector<std::string>> spelling_pairs() {
+  return {
+    {"42", text_42},
+    {R"([1,"2"])", R"(["1",2])"},
+    {R"("[\"a\",\"1\"]")", R"(["a",1])"},
+    {many_numbers(2), many_numbers(3)},
+    {R"("\"a\"")", R"("a")"},
+    {R"("[\"order\", 7]")", R"(["order",7])"},
+    {R"("{\"b\": 2, \"a\": 1}")", R"("{ \"a\":\"1\",\"b\":2}")"},
+  };
+}
+
+void in_both_orders(const auto& check) {
+  for (const auto& pair : spelling_pairs())
+    for (const std::size_t first : {0U, 1U}) {
+      CAPTURE(pair[first]);
+      check(pair[first], pair[1 - first]);
+    }
 }
 
 struct id_world : world {
@@ -59,15 +94,23 @@ struct id_world : world {
     return ask(command);
   }
 
-  answer save_lock_state(std::uint64_t actor, const std::string& name) {
+  /// An empty value erases the state.
+  answer save_lock_state(std::uint64_t actor, const std::string& name, std::string value = "1") {
     save command{from(node), state_kind::lock, key(name), {}, local_actor_id{actor}};
     command.replace = true;
-    command.parts.emplace(value_part, blob{std::string{"1"}});
+    if (!value.empty())
+      command.parts.emplace(value_part, blob{std::move(value)});
     return ask(command);
   }
 
-  answer put_entry(const std::string& bucket, const std::string& name) {
-    return ask(put{from(node), bucket, key(name), "1", {}});
+  std::string lock_state_of(const std::string& name) {
+    const auto state = query(query_state{state_kind::lock, key(name)});
+    return state ? state->parts.at(std::string{value_part}) : "none";
+  }
+
+  /// Returns the value that the entry has afterwards.
+  std::string put_entry(const std::string& bucket, const std::string& name, std::string value) {
+    return ask(put{from(node), bucket, key(name), std::move(value), {}}).value;
   }
 
   void raise_level() { apply(set_level{one_id_level, reg.epoch(), false, registry::test::ttl_ms}); }
@@ -116,7 +159,10 @@ TEST_CASE("one id: keys have one id if and only if they spell it") {
     for (const auto& json : same) {
       CAPTURE(json);
       CHECK(id_of_key(json_key(json).text()) == id);
-      CHECK((json == same.front() || spellings(json).contains(id)));
+      const auto stored = findable_spelling(json_key(json)).value_or(json_key(json));
+      CHECK(id_of_key(stored.text()) == id);
+      for (const auto& seeker : same)
+        CHECK((json_key(seeker) == stored || spellings(seeker).contains(stored.text())));
       for (const auto& other : spellings(json)) {
         CHECK(json_key(other).text() == other);
         CHECK(id_of_key(other) == id);
@@ -129,10 +175,7 @@ TEST_CASE("one id: a plain string costs no look-up, and a number one") {
   CHECK(spellings(R"("17/42")").empty());
   CHECK(spellings("42") == std::set<std::string>{text_42});
   CHECK(spellings("1e-5") == std::set<std::string>{R"("0.00001")"});
-  CHECK(spellings(R"([1,"2"])")
-        == std::set<std::string>{"[1,2]", R"(["1",2])", R"(["1","2"])", R"("[1,\"2\"]")"});
-  CHECK(spellings("[1,2,3,4,5]")
-        == std::set<std::string>{R"(["1","2","3","4","5"])", R"("[1,2,3,4,5]")"});
+  CHECK(spellings("[1]") == std::set<std::string>{R"(["1"])", R"("[1]")", R"("[\"1\"]")"});
 }
 
 TEST_CASE("one id: the word of a key names that key in a shell") {
@@ -240,27 +283,79 @@ TEST_CASE("one id: each singleton of a pair that exists still starts") {
     CHECK(w.start(name).code == status::starting);
 }
 
-TEST_CASE("one id: a lock gets no second state, and a bucket no second entry") {
-  id_world w{one_id_level - 1};
-  REQUIRE(w.lock(w.node, 1, {R"("7")", "7"}).code == status::granted);
-  const auto write_pair = [&w] {
-    for (const auto* name : {"7", R"("7")"}) {
-      CHECK(w.save_lock_state(1, name).code == status::ok);
-      CHECK(w.put_entry("b", name).code == status::ok);
-    }
-  };
-  write_pair();
-  w.raise_level();
-  write_pair();
+TEST_CASE("one id: no two spellings start, whichever comes first") {
+  in_both_orders([](const std::string& first, const std::string& second) {
+    id_world w;
+    // A caller that is refused does what the refusal says.
+    const auto reach = [&w](const std::string& name) {
+      const auto twin = w.query(query_name{key(name), "order"});
+      CHECK(w.start(name).code == (twin ? status::type_mismatch : status::starting));
+      const auto used = twin ? twin->name : key(name).text();
+      CHECK(w.start(used).code == status::starting);
+      return used;
+    };
+    const auto started = reach(first);
+    CHECK(reach(second) == started);
+    CHECK(w.query(query_counts{}).names == 1);
+  });
+}
 
-  REQUIRE(w.lock(w.node, 2, {"42"}).code == status::granted);
-  CHECK(w.save_lock_state(2, text_42).code == status::ok);
-  CHECK(w.put_entry("b", text_42).code == status::ok);
-  for (const auto& refused : {w.save_lock_state(2, "42"), w.put_entry("b", "42")}) {
-    CHECK(refused.code == status::invalid);
-    CHECK(refused.detail.find(R"(in a shell: '"42"')") != std::string::npos);
-  }
-  CHECK(w.put_entry("other", "42").code == status::ok);
+TEST_CASE("one id: a new singleton's key may hold JSON only as a canonical array or object") {
+  id_world w;
+  CHECK(w.start(R"("\"a\"")").detail
+        == R"(the key "\"a\"" is a string that holds the JSON of the key "a": )"
+           R"(use that key (in a shell: '"a"'), or another id)");
+  for (const auto* healthy : {R"("[\"a\",1]")", R"("[a, 1]")", R"("\"a")", R"("{a}")"})
+    CHECK(w.start(healthy).code == status::starting);
+  // One that exists goes on.
+  REQUIRE(w.import_state(R"("[1, 2]")").code == status::ok);
+  CHECK(w.start(R"("[1, 2]")").code == status::starting);
+}
+
+TEST_CASE("one id: the spellings of a lock have one state") {
+  in_both_orders([](const std::string& first, const std::string& second) {
+    id_world w;
+    REQUIRE(w.lock(w.node, 1, {first}).code == status::granted);
+    CHECK(w.save_lock_state(1, first, "1").code == status::ok);
+    CHECK(w.lock_state_of(second) == "1");
+    CHECK(w.query(query_why{key(second)}).saved.size() == 1);
+    CHECK(w.save_lock_state(1, second, "2").code == status::ok);
+    CHECK(w.lock_state_of(first) == "2");
+    CHECK(w.save_lock_state(2, second, "3").code == status::not_owner);
+    CHECK(w.query(query_counts{}).states == 1);
+    CHECK(w.save_lock_state(1, second, "").code == status::ok);
+    CHECK(w.lock_state_of(first) == "none");
+  });
+}
+
+TEST_CASE("one id: the spellings of a key have one entry") {
+  in_both_orders([](const std::string& first, const std::string& second) {
+    id_world w;
+    CHECK(w.put_entry("b", first, "1") == "1");
+    REQUIRE(w.reg.restore(w.reg.image()));
+    CHECK(w.put_entry("b", second, "2") == "1");
+    CHECK(w.put_entry("other", second, "2") == "2");
+    CHECK(w.query(query_get{"b", key(second)}).value_or(stored_entry{}).key == key(first).text());
+    CHECK(w.ask(erase_entry{w.from(w.node), "b", key(second)}).code == status::ok);
+    CHECK_FALSE(w.query(query_get{"b", key(first)}));
+    CHECK(w.put_entry("b", second, "3") == "3");
+  });
+}
+
+TEST_CASE("one id: each state and entry of a pair from below the level stays") {
+  id_world w{one_id_level - 1};
+  REQUIRE(w.lock(w.node, 1, {text_42, "42"}).code == status::granted);
+  const auto write_pair = [&w](const std::string& number, const std::string& text) {
+    CHECK(w.save_lock_state(1, "42", number).code == status::ok);
+    CHECK(w.save_lock_state(1, text_42, text).code == status::ok);
+    CHECK(w.lock_state_of("42") == number);
+    CHECK(w.lock_state_of(text_42) == text);
+    CHECK(w.put_entry("b", "42", number) == "1");
+    CHECK(w.put_entry("b", text_42, text) == "2");
+  };
+  write_pair("1", "2");
+  w.raise_level();
+  write_pair("3", "4");
 }
 
 } // namespace one_id_test

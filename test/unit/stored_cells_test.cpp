@@ -25,6 +25,13 @@ namespace {
 
 constexpr std::uint64_t noon = 1'800'000'000'000;
 
+/// Some of them spell one id, so that the search for other spellings reads the store too (R23).
+term numbered_key(std::uint64_t number) {
+  const std::vector<std::string> spellings{R"([1,"2",3,4])", "7", R"(["1",2,3,"4"])", R"("7")",
+                                           R"("[1,2,\"3\",4]")"};
+  return key(number % 4 == 3 ? spellings.at(number / 4) : "k" + std::to_string(number));
+}
+
 /// A log of random commands, made with a registry that has no store.
 struct history : recorded_log {
   explicit history(generator& source) : random(source) {
@@ -66,7 +73,7 @@ struct history : recorded_log {
 
   void add_entry() {
     const auto host = real.hosts.at("h");
-    const auto name = key("k" + std::to_string(random.below(keys)));
+    const auto name = numbered_key(random.below(keys));
     const auto record = real.query(query_name{name});
     const token grant{record ? record->token : 0};
     const auto pick = random.below(100);
@@ -104,7 +111,7 @@ void check_same_answers(const machine& stored, const machine& plain, generator& 
   REQUIRE(stored.image() == plain.image());
   stored.check_all();
   const auto kind = random.chance(70) ? state_kind::singleton : state_kind::lock;
-  const auto name = key("k" + std::to_string(random.below(20)));
+  const auto name = numbered_key(random.below(20));
   for (const query& question :
        {query{query_counts{}}, query{query_state{kind, name}}, query{query_why{name}}})
     REQUIRE(encode(stored.ask(question)) == encode(plain.ask(question)));

@@ -2,7 +2,10 @@
 
 #include <iostream>
 
+#include "actors/client/call.hpp"
 #include "libpaxtor/base/json.hpp"
+#include "libpaxtor/base/key_id.hpp"
+#include "libpaxtor/registry/one_id.hpp"
 #include "tools/cli/text.hpp"
 
 namespace paxtor::tools {
@@ -26,6 +29,26 @@ key typed_key(const std::string& text) {
   if (!result.ok())
     throw failure{result.problem(), exit_usage};
   return result;
+}
+
+std::string hint_at_twin(client& node, const key& name, std::chrono::milliseconds patience) {
+  const auto typed = term::from_canonical(name.text());
+  if (!has_other_spellings(typed))
+    return {};
+  const auto question =
+    detail::make_call(registry::query{registry::query_name{typed, std::string{}}}, patience);
+  const auto twin = ask_cluster<std::optional<singleton_report>>(
+    node, patience, [api = node.api(), question](auto* self) {
+      return detail::call_sender::send(api, self, question);
+    });
+  if (!twin || twin->name == name.text() || twin->type.empty())
+    return {};
+  return printable(registry::describe_twin(typed, term::from_canonical(twin->name), twin->type));
+}
+
+void refuse_twin(client& node, const key& name, std::chrono::milliseconds patience) {
+  if (const auto hint = hint_at_twin(node, name, patience); !hint.empty())
+    throw failure{hint, exit_failure};
 }
 
 std::string json_line(const nlohmann::json& value) {

@@ -59,6 +59,14 @@ template <class Answer, class Ask>
   return std::move(*answer);
 }
 
+/// If `name` names no singleton, but another spelling of it does: a sentence that says what to
+/// type. Otherwise empty. Throws a `failure`.
+[[nodiscard]] std::string hint_at_twin(client& node, const key& name,
+                                       std::chrono::milliseconds patience);
+
+/// Throws that sentence as a `failure`, if there is one.
+void refuse_twin(client& node, const key& name, std::chrono::milliseconds patience);
+
 /// One line, which cannot steer a terminal: see `printable_json`.
 [[nodiscard]] std::string json_line(const nlohmann::json& value);
 

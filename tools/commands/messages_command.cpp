@@ -12,6 +12,7 @@
 #include <CLI/CLI.hpp>
 
 #include "actors/client/call.hpp"
+#include "libpaxtor/base/key_id.hpp"
 #include "libpaxtor/registry/cells/stuck_text.hpp"
 #include "libpaxtor/registry/history/event_recorder.hpp"
 #include "libpaxtor/registry/reports.hpp"
@@ -55,7 +56,7 @@ public:
     if (args.from)
       (void)typed_key(*args.from);
     if (args.to)
-      receiver_ = typed_key(*args.to).text();
+      receiver_ = id_of_key(typed_key(*args.to).text());
     if (!args.older_than)
       return;
     const auto age = parse_duration(*args.older_than);
@@ -69,7 +70,7 @@ public:
     const auto has = [](const std::string& text, const std::optional<std::string>& part) {
       return !part || text.find(*part) != std::string::npos;
     };
-    return (!receiver_ || (!message.is_job() && message.receiver == receiver_))
+    return (!receiver_ || (!message.is_job() && id_of_key(message.receiver) == receiver_))
            && (!args_->job || (message.is_job() && message.receiver == args_->job))
            && (!args_->id || message.id == args_->id) && has(message.types, args_->type)
            && has(listed.error_is_guessed ? "" : listed.error, args_->error)

@@ -123,6 +123,7 @@ int run_singleton_order(const singleton_args& args, std::chrono::milliseconds pa
   const auto name = typed_key(args.name);
   const auto node = join_for_command(args.given, "singleton");
   const auto deadline = std::chrono::steady_clock::now() + patience;
+  refuse_twin(*node, name, patience);
   const auto ordered = give_order(*node, args, name, patience);
   auto now = ordered.singleton;
   progress_reporter progress;

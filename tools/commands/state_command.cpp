@@ -119,6 +119,8 @@ std::vector<stored_state> states_of_key(state_source& source, const state_args& 
   for (const auto kind : chosen_kinds(args))
     if (auto state = source.get(kind, name))
       found.push_back(std::move(*state));
+  if (found.empty() && !args.from && !args.only_locks)
+    refuse_twin(source.node(), name, source.patience());
   if (found.empty())
     throw failure{name.text() + " has no saved state", exit_failure};
   return found;
@@ -264,8 +266,8 @@ int erase_one_state(const state_args& args, std::chrono::milliseconds patience) 
   if (args.given.json)
     print_json({{"erased", 1}, {"kept", 0}});
   else
-    std::cout << "Erased the state of the " << to_string(state.kind) << ' '
-              << printable(name.text()) << ".\n";
+    std::cout << "Erased the state of the " << to_string(state.kind) << ' ' << printable(state.key)
+              << ".\n";
   return exit_ok;
 }
 
@@ -383,6 +385,8 @@ int export_named_keys(const state_args& args, std::chrono::milliseconds patience
         states.push_back(std::move(*erasure));
     }
     // Before the last line, so that an import behind a pipe fails too.
+    if (states.empty() && !args.from && !args.only_locks)
+      refuse_twin(source.node(), name, patience);
     if (states.empty())
       throw failure{name.text() + " has no saved state"
                       + (source.time_of_moment() ? " at any moment of the archive: check the key. "
@@ -492,6 +496,9 @@ int run_state_import(const state_args& args, std::chrono::milliseconds patience)
     choice = on_difference::force;
   if (args.skip_existing)
     choice = on_difference::skip;
+  // A hold gives its key a record, which would then count as a singleton that exists.
+  if (!args.force)
+    check_no_new_twins(target, spool, progress);
   state_holds holds{target.node(), patience};
   if (args.restart) {
     const auto singletons = holds_for(spool);
@@ -647,7 +654,7 @@ void add_state_writers(CLI::App& group, command_line& line) {
     auto* overwrite =
       sub->add_flag("--overwrite", args->overwrite, "replace states that differ from the file's");
     sub->add_flag("--force", args->force,
-                  "accept all risks: for messages, of rounding, and of an edited file");
+                  "accept all risks: for messages and spellings, of rounding, of an edited file");
     sub->add_flag("--restart", args->restart,
                   "end the file's singletons, and let their callers wait until it is imported");
     sub->add_flag("--skip-existing", args->skip_existing, "keep states that differ from the file's")
@@ -658,9 +665,10 @@ void add_state_writers(CLI::App& group, command_line& line) {
     sub->footer(
       R"(It first checks the whole file, and changes nothing if a line is wrong, a key has another
 state or an owner, or the quota has no room. Without --force, it also refuses if a durable
-message could take effect twice or not at all, if a large integer looks rounded, or if the export
-was edited and a state has changed since. No imported alarm or message starts a singleton before
-all states are saved. Finish an import that was interrupted by running it again.
+message could take effect twice or not at all, if a large integer looks rounded, if the cluster
+has another spelling of a new key, or if the export was edited and a state has changed since. No
+imported alarm or message starts a singleton before all states are saved. Finish an import that
+was interrupted by running it again.
 A large import needs about as much room in TMPDIR (or /tmp) as the file has.
 
 Example:

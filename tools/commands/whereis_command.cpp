@@ -49,6 +49,7 @@ whereabouts locate(client& node, const key& name, const std::string& type,
   if (type.empty()) {
     if (auto running = find_running(node, name, patience))
       return *running;
+    refuse_twin(node, name, patience);
     throw failure{printable(name.text()) + " does not run: to start it, give its type with --type",
                   exit_failure};
   }

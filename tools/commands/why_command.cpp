@@ -198,7 +198,7 @@ waiting_senders find_senders(client& node, const std::string& receiver,
   const auto visit = [&](const listed_sender& sender) {
     const auto count = std::ranges::count_if(sender.messages, [&](const listed_message& listed) {
       return !listed.message.is_job() && !listed.message.is_refused
-             && listed.message.receiver == receiver;
+             && id_of_key(listed.message.receiver) == id_of_key(receiver);
     });
     if (count > 0)
       found.counts[sender.state.key] = static_cast<std::size_t>(count);
@@ -257,6 +257,8 @@ int run_why(const why_args& args, std::chrono::milliseconds patience) {
     // A reader may see no saved state.
     senders.is_complete = false;
   }
+  if (const auto hint = answer.singleton ? "" : hint_at_twin(*node, about, patience); !hint.empty())
+    mention(hint);
   const auto slow = find_slow(*node, answer, patience);
   if (args.given.json) {
     nlohmann::json report = answer;

@@ -20,7 +20,6 @@
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/base/key_id.hpp"
 #include "libpaxtor/registry/durable/cell.hpp"
-#include "libpaxtor/registry/one_id.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/progress.hpp"
 #include "tools/cli/temporary_directory.hpp"
@@ -187,14 +186,8 @@ document job_state::load(const key& name) {
 
 void job_state::load() {
   auto loaded = load(name_);
-  if (!loaded.found) {
-    // The cluster would refuse the save, but only after the command has run.
-    const auto own = term::from_canonical(name_.text());
-    for (const auto& twin : other_spellings(own))
-      if (load(key::from_text(twin.text())).found)
-        throw failure{registry::describe_twin("this lock's state", own, twin), exit_usage};
+  if (!loaded.found)
     return;
-  }
   if (!is_job_state(loaded.value))
     throw failure{"another program has saved a state for the lock " + name_.text()
                     + ": use another key, or run 'paxtor state erase --lock KEY'",
@@ -203,16 +196,10 @@ void job_state::load() {
 }
 
 bool job_state::has_run_in_other_order() {
-  if (run_digest_.empty())
-    return false;
-  for (auto name = names_.begin() + 1; name != names_.end(); ++name) {
-    auto spellings = other_spellings(term::from_canonical(name->text()));
-    spellings.push_back(term::from_canonical(name->text()));
-    for (const auto& spelling : spellings)
-      if (state_lists(load(key::from_text(spelling.text())).value, "runs", run_digest_))
-        return true;
-  }
-  return false;
+  return !run_digest_.empty()
+         && std::any_of(names_.begin() + 1, names_.end(), [this](const key& name) {
+              return state_lists(load(name).value, "runs", run_digest_);
+            });
 }
 
 // Without this check, a full quota would let every host run the command, and then refuse its mark.

@@ -177,6 +177,19 @@ bool cell_cache::needs_read(state_kind kind, const term& key) const {
   return pos == map_of(kind).end() || !pos->second.has_parts;
 }
 
+bool cell_cache::may_have_prefix(state_kind kind, const std::string& prefix) const {
+  const auto next = map_of(kind).lower_bound(term::from_canonical(prefix));
+  if (next != map_of(kind).end() && next->first.text().starts_with(prefix))
+    return true;
+  const auto* store = store_in_use();
+  if (store == nullptr)
+    return false;
+  const auto from = row_key(kind, prefix);
+  const auto rows =
+    store->scan_keys(cell_area::main, from, {1, storage_.limits.batch_bytes, false});
+  return !rows.empty() && rows.front().key.starts_with(from);
+}
+
 void cell_cache::scan_rows(state_kind kind, const std::string& from, bool with_parts,
                            const row_labels& filter, const row_visitor& visit) const {
   const auto& in_memory = map_of(kind);

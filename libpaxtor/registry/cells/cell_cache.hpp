@@ -76,6 +76,8 @@ public:
     const auto pos = map_of(kind).find(key);
     return pos != map_of(kind).end() && !pos->second.kept;
   }
+  /// False only if no cell's key begins so. It may count cells that are gone, so voters can differ.
+  [[nodiscard]] bool may_have_prefix(state_kind kind, const std::string& prefix) const;
   /// Visits the cells from the canonical text `from` on, and keeps none of them in memory. It
   /// skips most of those that do not match `filter`, but not all.
   void scan(state_kind kind, const std::string& from, bool with_parts, const row_labels& filter,

@@ -3,8 +3,10 @@
 #include <nlohmann/json.hpp>
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/base/key_id.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/registry/image.hpp"
+#include "libpaxtor/registry/one_id.hpp"
 
 namespace paxtor::registry {
 
@@ -40,6 +42,8 @@ const kv::entry* kv::add(const std::string& name, const term& key, entry x) {
   if (!fresh)
     return nullptr;
   ++size_;
+  if (auto id = bare_spelling(key.text()))
+    where->second.quoted.emplace(std::move(*id), key);
   const auto bytes = key.text().size() + what->second.value.size();
   bytes_ += bytes;
   where->second.bytes += bytes;
@@ -50,7 +54,8 @@ const kv::entry* kv::add(const std::string& name, const term& key, entry x) {
 
 void kv::apply(const erase_entry& cmd, const command_context& context) {
   // An entry whose owner has ended is left to `reap`.
-  if (const auto* found = get(cmd.bucket, cmd.key)) {
+  if (const auto* stored = find(cmd.bucket, cmd.key)) {
+    const auto* found = &stored->second;
     if ((cmd.if_since && *cmd.if_since != found->since.value)
         || (!cmd.if_value.empty() && !is_same_value(found->value, cmd.if_value)))
       return refuse_with(context.reply, status::conflict,
@@ -60,7 +65,7 @@ void kv::apply(const erase_entry& cmd, const command_context& context) {
     if (found->owner)
       owned_.erase({*found->owner, found->since, {}, {}});
     const auto where = buckets_.find(cmd.bucket);
-    remove(where, where->second.find(cmd.key));
+    remove(where, where->second.find(stored->first));
   }
   repeat(cmd, context.from, context.reply);
 }
@@ -74,12 +79,32 @@ std::uint64_t kv::effort(const erase_entry& cmd, std::uint64_t /*batch_limit*/) 
   return cmd.if_value.empty() ? 0 : max_value_bytes / 512; // It may parse two values.
 }
 
-const kv::entry* kv::get(const std::string& name, const term& key) const {
+const kv::bucket::value_type* kv::find(const std::string& name, const term& key) const {
   const auto* all = list(name);
   if (all == nullptr)
     return nullptr;
-  auto pos = all->find(key);
-  return pos != all->end() && !has_ended(pos->second) ? &pos->second : nullptr;
+  const auto live = [&](const term& spelling) -> const bucket::value_type* {
+    const auto pos = all->find(spelling);
+    return pos != all->end() && !has_ended(pos->second) ? &*pos : nullptr;
+  };
+  const auto* found = live(key);
+  if (found != nullptr || level_ < one_id_level || canary("SPELLINGS_ARE_TWO_ENTRIES"))
+    return found;
+  const auto unquoted = bare_spelling(key.text());
+  if (unquoted)
+    found = live(term::from_canonical(*unquoted));
+  if (found != nullptr || all->quoted.empty())
+    return found;
+  const auto& id = unquoted ? *unquoted : key.text();
+  for (auto other = all->quoted.lower_bound({id, term::from_canonical({})});
+       found == nullptr && other != all->quoted.end() && other->first == id; ++other)
+    found = live(other->second);
+  return found;
+}
+
+const kv::entry* kv::get(const std::string& name, const term& key) const {
+  const auto* found = find(name, key);
+  return found != nullptr ? &found->second : nullptr;
 }
 
 const kv::bucket* kv::list(const std::string& name) const {
@@ -96,6 +121,8 @@ void kv::remove(std::map<std::string, bucket>::iterator where, bucket::iterator 
   const auto bytes = pos->first.text().size() + pos->second.value.size();
   bytes_ -= bytes;
   where->second.bytes -= bytes;
+  if (auto id = bare_spelling(pos->first.text()))
+    where->second.quoted.erase({std::move(*id), pos->first});
   where->second.erase(pos);
   if (where->second.empty())
     buckets_.erase(where); // R6

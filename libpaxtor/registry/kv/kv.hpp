@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "libpaxtor/base/ids.hpp"
@@ -33,7 +34,12 @@ public:
   };
   struct bucket : std::map<term, entry> {
     std::size_t bytes = 0; ///< of its keys and values
+    /// R23: the id and the key of each entry whose key has quotes that its id has not.
+    std::set<std::pair<std::string, term>> quoted;
   };
+
+  /// The cluster has reached this feature level.
+  void use_level(std::uint64_t level) { level_ = level; }
 
   /// Chooses `value` unless there is one already. Null: the store is full. REQUIRES: what is there
   /// is no entry whose owner has ended.
@@ -44,6 +50,9 @@ public:
   static void repeat(const erase_entry& cmd, const session& from, answer& reply);
   [[nodiscard]] static std::uint64_t effort(const erase_entry& cmd, std::uint64_t batch_limit);
 
+  /// R23: the entry of the key, or else that of another spelling, with the key that it has.
+  [[nodiscard]] const bucket::value_type* find(const std::string& name, const term& key) const;
+  /// The same without the key.
   [[nodiscard]] const entry* get(const std::string& name, const term& key) const;
   /// Null if it is empty. It may have entries that are not there any more: see `has_ended`.
   [[nodiscard]] const bucket* list(const std::string& name) const;
@@ -107,6 +116,7 @@ private:
   std::set<owner_id> to_reap_;
   std::size_t size_ = 0;
   std::size_t bytes_ = 0;
+  std::uint64_t level_ = 0;
   bool unlimited_ = false;
 };
 

@@ -13,9 +13,17 @@ namespace {
 
 /// R23: whether the search for a cell under another spelling may read the store.
 bool may_read_twins(const cell_cache& cache, state_kind kind, const term& key) {
-  return cache.is_known_absent(kind, key)
-         && std::ranges::any_of(other_spellings(key),
-                                [&](const term& twin) { return cache.needs_read(kind, twin); });
+  if (!cache.stored_upto().valid() || !cache.is_known_absent(kind, key))
+    return false;
+  bool scans = false;
+  const auto unread = find_other_spelling(
+    key,
+    [&](const term& twin) { return cache.needs_read(kind, twin) || cache.has_spill(kind, twin); },
+    [&scans](const std::string&) {
+      scans = true;
+      return false;
+    });
+  return unread || scans;
 }
 
 /// Whether applying the command may read the store.
@@ -56,7 +64,10 @@ std::uint64_t machine::effort(const query& what) const {
   // All other questions that read cells have a high effort anyway.
   const auto& cache = impl_->states.cache();
   if (state != nullptr
-      && (cache.needs_read(state->kind, state->key) || cache.has_spill(state->kind, state->key)))
+      && (cache.needs_read(state->kind, state->key) || cache.has_spill(state->kind, state->key)
+          || (state->kind == state_kind::lock && may_read_twins(cache, state->kind, state->key))))
+    return effort_of_reading;
+  if (const auto* name = std::get_if<query_name>(&what); name != nullptr && name->twin_of_type)
     return effort_of_reading;
   return registry::effort(what);
 }

@@ -144,6 +144,7 @@ bool machine::impl::load(const blob& image, bool share) {
   held.use_level(level);
   singletons.use_level(level);
   states.use_level(level);
+  entries.use_level(level);
   enter(front->phase);
   ttls = front->ttls;
   restored_time_ms = front->restored_time_ms;

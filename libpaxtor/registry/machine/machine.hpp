@@ -88,7 +88,10 @@ struct query_members {
 struct query_name {
   using reply = std::optional<singleton_report>;
   term name;
-  void fields(auto& archive) { archive(name); }
+  /// R23: asks for `singleton_table::twin_of` instead. A voter of 0.9.0 skips this field, so a
+  /// report of `name` itself means none.
+  std::optional<std::string> twin_of_type{};
+  void fields(auto& archive) { archive(name, unless_default{twin_of_type}); }
 };
 /// Counts of all that the registry holds.
 struct query_counts {
@@ -122,7 +125,8 @@ struct query_history {
   std::uint64_t limit = 100;
   void fields(auto& archive) { archive(key, since_ms, limit); }
 };
-/// The cell of a key, with a page of its parts. One page holds a cell of up to 1 MiB.
+/// The cell of a key, with a page of its parts. One page holds a cell of up to 1 MiB. A lock's
+/// cell may have another spelling of the key (R23).
 struct query_state {
   using reply = std::optional<stored_state>;
   state_kind kind = state_kind::singleton;

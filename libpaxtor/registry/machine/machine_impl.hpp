@@ -86,6 +86,12 @@ struct machine::impl {
   void run(index at, session& from, const record_order& cmd, answer& reply, effect_list& out);
   static void repeat(const record_order& cmd, const session& from, answer& reply);
   [[nodiscard]] refusal check_lock_writer(const session& from, const registry::save& cmd) const;
+  /// R23: the spelling under which a lock has its state, or will get it. None: that is `key`, as it
+  /// always is for a singleton.
+  [[nodiscard]] std::optional<term> other_key_of_state(state_kind kind, const term& key) const;
+  /// Writes the cell of exactly this key.
+  void apply_save(index at, session& from, const registry::save& cmd, answer& reply,
+                  effect_list& out);
 
   /// Every other command goes to the one table that applies it.
   template <class Command>

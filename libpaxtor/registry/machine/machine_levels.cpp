@@ -48,6 +48,7 @@ void machine::impl::raise_level(std::uint64_t next, std::uint64_t shared_ttl_ms,
   held.use_level(level);
   singletons.use_level(level);
   states.use_level(level);
+  entries.use_level(level);
 }
 
 void machine::impl::record_ttl(session& opened, const open_session& command) {

@@ -6,10 +6,8 @@
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "libpaxtor/base/digest.hpp"
-#include "libpaxtor/base/key_id.hpp"
 #include "libpaxtor/registry/machine/machine_impl.hpp"
 #include "libpaxtor/registry/old_levels.hpp"
-#include "libpaxtor/registry/one_id.hpp"
 
 namespace paxtor::registry {
 
@@ -369,10 +367,6 @@ void machine::impl::run(index at, session& from, const put& what, answer& reply,
     }
   }
   forget_if_over(entries.reap(what.bucket, what.key));
-  if (level >= one_id_level && entries.get(what.bucket, what.key) == nullptr)
-    for (const auto& twin : other_spellings(what.key))
-      if (entries.get(what.bucket, twin) != nullptr)
-        return refuse_with(reply, status::invalid, describe_twin("an entry", what.key, twin));
   const auto* chosen = entries.put(at, what.bucket, what.key, what.value, owner);
   if (chosen == nullptr) {
     reply.code = status::invalid;

@@ -89,8 +89,8 @@ stored_entry machine::impl::report_of(const term& key, const kv::entry& x) const
 }
 
 std::optional<stored_entry> machine::impl::ask(const query_get& what, const silences&) const {
-  const auto* x = entries.get(what.bucket, what.key);
-  return x != nullptr ? std::optional{report_of(what.key, *x)} : std::nullopt;
+  const auto* x = entries.find(what.bucket, what.key);
+  return x != nullptr ? std::optional{report_of(x->first, x->second)} : std::nullopt;
 }
 
 lock_report machine::impl::report_of(const std::string& key, const lock& x, const silences& silent,
@@ -167,17 +167,23 @@ lock_report machine::impl::ask(const query_why& what, const silences& silent) co
     result = report_of(x->first, x->second, silent, max_waiting_shown, max_holders);
   result.key = what.key.text();
   result.singleton = ask(query_name{what.key}, silent);
-  for (const auto kind : {state_kind::singleton, state_kind::lock})
-    if (const auto* kept = states.find(kind, what.key))
-      result.saved.push_back(outline_of(kind, what.key, *kept));
+  for (const auto kind : {state_kind::singleton, state_kind::lock}) {
+    const auto key = other_key_of_state(kind, what.key).value_or(what.key);
+    if (const auto* kept = states.find(kind, key))
+      result.saved.push_back(outline_of(kind, key, *kept));
+  }
   return result;
 }
 
 std::optional<stored_state> machine::impl::ask(const query_state& what, const silences&) const {
   const auto* kept = states.cache().find(what.kind, what.key, true);
+  const auto other_key = kept == nullptr ? other_key_of_state(what.kind, what.key) : std::nullopt;
+  const auto& key = other_key ? *other_key : what.key;
+  if (other_key)
+    kept = states.cache().find(what.kind, key, true);
   if (kept == nullptr)
     return std::nullopt;
-  return states.page_of(what.kind, what.key, *kept, what.next_part, what.page_bytes);
+  return states.page_of(what.kind, key, *kept, what.next_part, what.page_bytes);
 }
 
 member_list machine::impl::ask(const query_members& what, const silences& silent) const {
@@ -220,6 +226,8 @@ member_list machine::impl::ask(const query_members& what, const silences& silent
 }
 
 std::optional<singleton_report> machine::impl::ask(const query_name& what, const silences&) const {
+  if (what.twin_of_type)
+    return singletons.twin_of(what.name, *what.twin_of_type);
   const auto& records = singletons.records();
   const auto x = records.find(what.name);
   return x ? std::optional{records.report_of(what.name, (*x)->second)} : std::nullopt;

@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "libpaxtor/base/key_id.hpp"
 #include "libpaxtor/registry/kv/kv.hpp"
 #include "libpaxtor/registry/old_levels/migrated_keys.hpp"
 
@@ -25,6 +26,9 @@ void kv::migrate_keys(std::vector<key_collision>& collisions) {
       }
       bytes_ = bytes_ - old.text().size() + current.text().size();
       entries.bytes = entries.bytes - old.text().size() + current.text().size();
+      entries.quoted.erase({id_of_key(old.text()), old});
+      if (auto id = bare_spelling(current.text()))
+        entries.quoted.emplace(std::move(*id), current);
       moved.key() = std::move(current);
       entries.insert(std::move(moved));
     }

@@ -115,6 +115,11 @@ public:
   /// C1: whether `from` may make this save of a singleton's cell. If so, sets `source`.
   [[nodiscard]] refusal check_writer(const session& from, const registry::save& cmd,
                                      cell_source& source) const;
+  /// R23: the key that a request for this singleton must use in place of `name`, if there is one.
+  /// An empty `type` stands for any. The report has only that key and the type of its record or
+  /// cell, which is empty if the singleton is new and `name` is not its `findable_spelling`.
+  [[nodiscard]] std::optional<singleton_report> twin_of(const term& name,
+                                                        const std::string& type) const;
   /// A save has changed the wake time, so the old one wants the singleton no more.
   void wake_time_moved(index at, const term& name, effect_list& out);
   /// The last page of an import has come, so a singleton that waits for a host may have one now.
@@ -167,8 +172,6 @@ private:
   // -- singleton_table_cells.cpp -----------------------------------------------------------------
 
   [[nodiscard]] refusal check_cell_type(const resolve& cmd) const;
-  /// R23: refuses a key without a record or a cell, if another spelling has one of the same type.
-  [[nodiscard]] refusal check_twins(const resolve& cmd) const;
   /// C5: starts at most `most` singletons that sleep and are due at this time of day.
   void wake_due(index at, std::uint64_t unix_ms, std::uint64_t most, effect_list& out);
   /// An operator has stopped the singleton, and no instance of it is left.

@@ -135,12 +135,34 @@ TEST_CASE("key: a number and its text are one lock, with one history and one sta
   CHECK(holder->wait(in_time) == 0);
   CHECK(contains(observer->read_line(in_time).value_or(""), R"("holders":[])"));
 
-  const auto refused = nodes.run("lock", {"42", "--once", "today", "--", "echo", "ran"});
-  CHECK(refused.status == 64);
-  CHECK(refused.out.empty());
-  CHECK_MESSAGE(contains(refused.err, R"(in a shell: '"42"')"), refused.err);
+  const auto again = nodes.run("lock", {"42", "--once", "today", "--", "echo", "ran"});
+  CHECK_MESSAGE(again.status == 0, again.err);
+  CHECK(again.out.empty());
   for (const auto& word : {text, std::string{"42"}})
     CHECK(nodes.run("history", {word, "--json"}).json()["owners"].size() == 2);
+}
+
+TEST_CASE("key: an import makes no second state for a lock, unless the file has both") {
+  const three_nodes nodes;
+  const scratch files;
+  const auto run = [&nodes](words args) {
+    args.insert(args.end(), {"--voters", nodes.voters(), "--ttl", nodes.ttl()});
+    return nodes.mark().run(args);
+  };
+  REQUIRE(nodes.run("lock", {R"("42")", "--once", "monday", "--", "true"}).status == 0);
+  const auto text = files.write("text", run({"state", "export"}).out);
+  CHECK(contains(run({"state", "erase", "42"}).out, R"(the lock "42")"));
+  REQUIRE(nodes.run("lock", {"42", "--once", "tuesday", "--", "true"}).status == 0);
+  const auto refused = run({"state", "import", text, "--overwrite"});
+  CHECK(refused.status == 1);
+  CHECK_MESSAGE(contains(refused.err, R"(another spelling of: lock "42" (as 42))"), refused.err);
+  CHECK(contains(run({"state", "import", text, "--force"}).out, "1 created"));
+
+  const auto pair = files.write("pair", run({"state", "export"}).out);
+  REQUIRE(run({"state", "erase", R"("42")"}).status == 0);
+  CHECK(contains(run({"state", "import", pair}).out, "1 created, 0 replaced, 1 unchanged"));
+  CHECK(contains(run({"state", "get", R"("42")"}).out, "monday"));
+  CHECK(contains(run({"state", "get", "42"}).out, "tuesday"));
 }
 
 TEST_CASE("key: a mark counts for its keys in any order, and for no other job") {

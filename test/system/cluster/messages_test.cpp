@@ -263,10 +263,55 @@ TEST_CASE_FIXTURE(post_office, "messages: a refused one stays until it is retrie
   CHECK(contains(succeed({"history", "shop"}), "asked to retry 1 message"));
 }
 
-TEST_CASE("messages: the log tells at once of a receiver's wrong spelling") {
+TEST_CASE_FIXTURE(post_office, "messages: they reach their receiver under another spelling") {
+  succeed({"whereis", "42", "--type", "mailbox"});
+  send("shop", "42", "first");
+  ask("shop", {{"to", "42"}, {"post", "second"}});
+  CHECK(eventually(in_time, [&] { return list().empty(); }));
+  await_state("shop", "outcomes", R"([["first", "answered"]])");
+  CHECK(json::parse(succeed({"state", "get", "42"}))["received"]
+        == json::array({"first", "second"}));
+  // The receiver has forgotten both answers, which were its only rows.
+  CHECK(eventually(in_time, [&] { return why("42")["saved"][0]["extended"] == false; }));
+
+  // This is what `key().text()` gives, and no singleton has that id yet.
+  ask("shop", {{"to", R"("stock")"}, {"post", "astray"}});
+  CHECK(eventually(in_time, [&] { return !why("stock")["saved"].empty(); }));
+  await_state("stock", "received", R"(["astray"])");
+}
+
+TEST_CASE_FIXTURE(post_office, "messages: commands name the spelling that a singleton has") {
+  ask("43", {{"add", 1}});
+  for (const auto& command : std::vector<words>{{"singleton", "stop", "43"},
+                                                {"singleton", "restart", "43"},
+                                                {"state", "get", "43"},
+                                                {"state", "erase", "43"},
+                                                {"state", "export", "--key", "43"},
+                                                {"whereis", "43"},
+                                                {"why", "43"}}) {
+    const auto result = run(command);
+    INFO(paxtor::tools::join_text(command, " "), ": ", result.err);
+    CHECK(result.status == (command.front() == "why" ? 0 : 1));
+    CHECK(contains(result.err, R"(in a shell: '"43"')"));
+  }
+  CHECK(contains(succeed({"singleton", "stop", "44"}), "does not run"));
+
+  const scratch files;
+  const auto file = files.write("text", succeed({"state", "export"}));
+  succeed({"state", "erase", R"("43")"});
+  succeed({"whereis", "43", "--type", "mailbox"});
+  const auto refused = run({"state", "import", file, "--restart"});
+  CHECK(refused.status == 1);
+  CHECK_MESSAGE(contains(refused.err, R"(singleton "43" (as 43))"), refused.err);
+  succeed({"state", "import", file, "--force"});
+  CHECK(ask("43")["count"] == 1);
+}
+
+TEST_CASE("messages: the log tells at once of a receiver's wrong type") {
   post_office office{"old", {"--log-level", "warn"}};
-  office.ask("stock", {{"add", 1}});
-  office.ask("shop", {{"to", R"("stock")"}, {"post", "astray"}});
+  office.succeed({"whereis", "7", "--type", "counter"});
+  office.succeed({"whereis", R"("7")", "--type", "durable-counter"});
+  office.ask("shop", {{"to", "7"}, {"post", "astray"}});
   std::string log;
   (void)eventually(in_time,
                    [&] { return contains(log += office.desk->read_errors(20ms), "wrongly"); });

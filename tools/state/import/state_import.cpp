@@ -13,6 +13,7 @@
 #include <paxtor/admin.hpp>
 
 #include "actors/client/call.hpp"
+#include "libpaxtor/base/key_id.hpp"
 #include "libpaxtor/registry/durable/cell.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "libpaxtor/session/durable/feed_changes.hpp"
@@ -56,10 +57,10 @@ bool has_same_content(const stored_state& wanted, stored_state found) {
 /// Counts the keys that stand in the way of an import, and keeps the first few for the error.
 class blocking_keys {
 public:
-  void add(state_kind kind, const std::string& key_text) {
+  void add(state_kind kind, const std::string& key_text, const std::string& remark = {}) {
     constexpr std::size_t max_named = 5;
     if (names_.size() < max_named)
-      names_.push_back(state_name(kind, key_text));
+      names_.push_back(state_name(kind, key_text) + remark);
     else
       ++unnamed_;
   }
@@ -129,10 +130,10 @@ void check_room(const cluster_counts& counts, const import_plan& plan) {
                   exit_failure};
 }
 
-/// The cluster's states of these keys. A key without one gets the version 0. An outline lacks the
-/// parts.
-std::vector<stored_state> read_batch(state_source& source, std::span<const spooled_state> batch,
-                                     bool only_outlines) {
+/// The cluster's states of these keys; a lock's may have another spelling. A key without one gets
+/// the version 0. An outline lacks the parts.
+std::vector<stored_state>
+read_any_spelling(state_source& source, std::span<const spooled_state> batch, bool only_outlines) {
   const auto read = [&](caf::scoped_actor& self, const spooled_state& wanted) {
     registry::query_state query{wanted.state.kind, term::from_canonical(wanted.state.key)};
     if (only_outlines) {
@@ -150,6 +151,36 @@ std::vector<stored_state> read_batch(state_source& source, std::span<const spool
     found.push_back(std::move(*answer).value_or(stored_state{}));
   }
   return found;
+}
+
+/// The same for exactly these keys.
+std::vector<stored_state> read_batch(state_source& source, std::span<const spooled_state> batch,
+                                     bool only_outlines) {
+  auto found = read_any_spelling(source, batch, only_outlines);
+  for (std::size_t i = 0; i < batch.size(); ++i)
+    if (found[i].key != batch[i].state.key)
+      found[i] = {};
+  return found;
+}
+
+/// For each of these singletons, the key under which the cluster has it. It is empty, or the
+/// singleton's own, if the cluster has no other spelling in its place.
+std::vector<std::string> read_singleton_twins(state_source& source,
+                                              const std::vector<spooled_state>& batch) {
+  const auto read = [&](caf::scoped_actor& self, const spooled_state& wanted) {
+    registry::query_name query{term::from_canonical(wanted.state.key), wanted.state.type};
+    return detail::call_sender::send(
+      source.node().api(), self,
+      detail::make_call(registry::query{std::move(query)}, source.patience()));
+  };
+  std::vector<std::string> keys;
+  for (const auto& answer : ask_all<std::optional<singleton_report>>(source.node(), batch, read)) {
+    if (!answer)
+      throw failure{describe(answer.error()) + ". Nothing was imported", status_of(answer.error())};
+    const auto twin = answer->value_or(singleton_report{});
+    keys.push_back(twin.type.empty() ? std::string{} : twin.name);
+  }
+  return keys;
 }
 
 /// Calls `take` with each state, and the first page of the cluster's. It asks for the sizes first,
@@ -410,6 +441,36 @@ void release_hidden(state_source& target, state_spool& spool, const import_plan&
 }
 
 } // namespace
+
+void check_no_new_twins(state_source& cluster_state, state_spool& spool,
+                        progress_reporter& progress) {
+  if (const auto counts = cluster_state.counts(); counts.states == 0 && counts.names == 0)
+    return;
+  blocking_keys twins;
+  const auto check = [&](const stored_state& wanted, const std::string& twin) {
+    if (!twin.empty() && !spool.origin_of(wanted.kind, twin))
+      twins.add(wanted.kind, wanted.key, " (as " + registry::brief(twin) + ")");
+  };
+  std::uint64_t done = 0;
+  in_batches(spool, &state_spool::for_each, [&](const std::vector<spooled_state>& batch) {
+    progress.step("looking for other spellings", done, spool.size());
+    done += batch.size();
+    std::vector<spooled_state> locks;
+    std::vector<spooled_state> singletons;
+    for (const auto& wanted : batch)
+      if (!is_erasure(wanted.state) && has_other_spellings(term::from_canonical(wanted.state.key)))
+        (wanted.state.kind == state_kind::lock ? locks : singletons).push_back(wanted);
+    const auto lock_states = read_any_spelling(cluster_state, locks, true);
+    for (std::size_t i = 0; i < locks.size(); ++i)
+      check(locks[i].state, lock_states[i].key);
+    const auto singleton_keys = read_singleton_twins(cluster_state, singletons);
+    for (std::size_t i = 0; i < singletons.size(); ++i)
+      check(singletons[i].state, singleton_keys[i]);
+  });
+  twins.throw_if_any("the cluster has another spelling of",
+                     "write the cluster's keys into the file, or add --force to have both",
+                     exit_failure);
+}
 
 import_plan plan_import(state_source& cluster_state, state_spool& spool,
                         const digest_checker& digests, on_difference choice, bool restarts,

@@ -44,6 +44,11 @@ struct import_plan {
   std::function<bool(std::uint64_t number, const stored_state& in_cluster)> may_replace;
 };
 
+/// THROWS: a `failure` if the file would make a singleton or a lock's state beside another spelling
+/// of its key (R23). It accepts a pair that the file itself has.
+void check_no_new_twins(state_source& cluster_state, state_spool& spool,
+                        progress_reporter& progress);
+
 /// Plans the saves in `spool`, and changes nothing in the cluster. THROWS: a `failure` if a state
 /// differs and `choice` refuses that, if a key that must change has an owner, or if the quota has
 /// no room. `restarts`: the caller ends the singletons that run. `preview` gets each planned save.

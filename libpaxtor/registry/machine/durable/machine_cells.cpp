@@ -23,17 +23,6 @@ bool any_host_reads(const sessions& hosts, const std::string& type, cell_format 
   });
 }
 
-/// R23: refuses a holder's first save if its lock has a state under another spelling. An operator
-/// may import such a pair.
-refusal check_lock_twins(const cells& states, const registry::save& cmd) {
-  if (cmd.by_operator || cmd.parts.empty() || states.find(state_kind::lock, cmd.key) != nullptr)
-    return {};
-  for (const auto& twin : other_spellings(cmd.key))
-    if (states.find(state_kind::lock, twin) != nullptr)
-      return {status::invalid, describe_twin("this lock's state", cmd.key, twin)};
-  return {};
-}
-
 } // namespace
 
 stored_state machine::impl::outline_of(state_kind kind, const term& key,
@@ -87,14 +76,37 @@ refusal machine::impl::check_lock_writer(const session& from, const registry::sa
   return {status::not_owner, "only the actor that holds the lock can save its state"};
 }
 
+std::optional<term> machine::impl::other_key_of_state(state_kind kind, const term& key) const {
+  const auto has_state = [&](const term& spelling) {
+    return states.find(kind, spelling) != nullptr;
+  };
+  if (kind != state_kind::lock || level < one_id_level || has_state(key)
+      || canary("SPELLINGS_HAVE_TWO_STATES"))
+    return std::nullopt;
+  const auto twin = find_other_spelling(key, has_state, [&](const std::string& prefix) {
+    return states.cache().may_have_prefix(kind, prefix);
+  });
+  return twin ? twin : findable_spelling(key);
+}
+
 void machine::impl::run(index at, session& from, const registry::save& cmd, answer& reply,
                         effect_list& out) {
+  // An import keeps its spelling, because a backup may have a pair from below `one_id_level`.
+  const bool is_import = cmd.by_operator && !cmd.parts.empty();
+  auto other_key = is_import ? std::nullopt : other_key_of_state(cmd.kind, cmd.key);
+  if (!other_key)
+    return apply_save(at, from, cmd, reply, out);
+  auto respelled = cmd;
+  respelled.key = std::move(*other_key);
+  apply_save(at, from, respelled, reply, out);
+}
+
+void machine::impl::apply_save(index at, session& from, const registry::save& cmd, answer& reply,
+                               effect_list& out) {
   const bool of_lock = cmd.kind == state_kind::lock;
   cell_source source;
   auto refused =
     of_lock ? check_lock_writer(from, cmd) : singletons.check_writer(from, cmd, source);
-  if (of_lock && refused.code == status::ok && level >= one_id_level)
-    refused = check_lock_twins(states, cmd);
   // R1: the log may have two saves of one holder in the wrong order. The first one then counts as
   // made just before the second, which has replaced it.
   const bool overtaken = of_lock && cmd.repeatable()

@@ -51,9 +51,13 @@ refusal singleton_table::check_writer(const session& from, const registry::save&
 
 refusal singleton_table::check_cell_type(const resolve& cmd) const {
   const auto* kept = cells_.find(state_kind::singleton, cmd.name);
-  if (kept == nullptr)
-    return level_ >= one_id_level && !canary("TWIN_SINGLETON_STARTS") ? check_twins(cmd)
-                                                                      : refusal{};
+  if (kept == nullptr) {
+    const auto twin = twin_of(cmd.name, cmd.spec.type);
+    if (!twin || canary("TWIN_SINGLETON_STARTS"))
+      return {};
+    return {status::type_mismatch,
+            describe_twin(cmd.name, term::from_canonical(twin->name), twin->type)};
+  }
   if (kept->type == cmd.spec.type)
     return {};
   return {status::type_mismatch, "its saved state belongs to the type " + kept->type + ", not "
@@ -61,12 +65,27 @@ refusal singleton_table::check_cell_type(const resolve& cmd) const {
                                    + "; use another name or that type, or run paxtor state erase"};
 }
 
-refusal singleton_table::check_twins(const resolve& cmd) const {
-  for (const auto& twin : other_spellings(cmd.name))
-    if (type_of(twin) == cmd.spec.type)
-      return {status::type_mismatch,
-              describe_twin("a singleton of the type " + cmd.spec.type, cmd.name, twin)};
-  return {};
+std::optional<singleton_report> singleton_table::twin_of(const term& name,
+                                                         const std::string& type) const {
+  const auto has_type = [&](const term& spelling) {
+    const auto found = type_of(spelling);
+    return !found.empty() && (type.empty() || found == type);
+  };
+  if (level_ < one_id_level || !has_other_spellings(name) || has_type(name))
+    return std::nullopt;
+  const auto may_have_prefix = [this](const std::string& prefix) {
+    const auto next = names_.all().lower_bound(term::from_canonical(prefix));
+    return (next != names_.all().end() && next->first.text().starts_with(prefix))
+           || cells_.cache().may_have_prefix(state_kind::singleton, prefix);
+  };
+  const auto twin = find_other_spelling(name, has_type, may_have_prefix);
+  const auto key = twin ? twin : findable_spelling(name);
+  if (!key)
+    return std::nullopt;
+  singleton_report report;
+  report.name = key->text();
+  report.type = twin ? type_of(*twin) : std::string{};
+  return report;
 }
 
 void singleton_table::wake_time_moved(index at, const term& name, effect_list& out) {
