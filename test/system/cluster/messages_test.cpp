@@ -310,7 +310,7 @@ TEST_CASE_FIXTURE(post_office, "messages: commands name the spelling that a sing
 TEST_CASE("messages: the log tells at once of a receiver's wrong type") {
   post_office office{"old", {"--log-level", "warn"}};
   office.succeed({"whereis", "7", "--type", "counter"});
-  office.succeed({"whereis", R"("7")", "--type", "durable-counter"});
+  office.succeed({"whereis", R"("7")", "--type", "echo"});
   office.ask("shop", {{"to", "7"}, {"post", "astray"}});
   std::string log;
   (void)eventually(in_time,
