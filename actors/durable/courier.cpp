@@ -441,10 +441,13 @@ void courier::on_one_way_answer(const session::outgoing_message& message, const 
   // A receiver saves no value for a one-way message, so what this host cannot read is an error too.
   caf::message values;
   const auto unread = net::unpack_arguments(self_->system(), answer, values);
-  if (!unread && !error_in_answer(values))
+  const auto error = error_in_answer(values);
+  // A lost reply is no refusal: the handler has taken the message, so no retry may run it. It comes
+  // from a host of 0.9.0, or for a request whose sender has erased itself since.
+  if (!unread && (!error || net::mark_of(error) == net::error_mark::lost_reply))
     return;
-  const auto why = registry::brief(unread ? "its error cannot be read: " + describe(unread)
-                                          : describe(error_in_answer(values)));
+  const auto why =
+    registry::brief(unread ? "its error cannot be read: " + describe(unread) : describe(error));
   const trace_scope traced{trace_context{message.trace}};
   auto text = describe_one_way(message) + " was refused: " + why;
   if (const auto id = core_->rows().keep_refused(message, why))
