@@ -6,6 +6,7 @@
 #include "libpaxtor/base/key_id.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/registry/image.hpp"
+#include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/registry/one_id.hpp"
 
 namespace paxtor::registry {
@@ -60,6 +61,13 @@ void kv::apply(const erase_entry& cmd, const command_context& context) {
         || (!cmd.if_value.empty() && !is_same_value(found->value, cmd.if_value)))
       return refuse_with(context.reply, status::conflict,
                          "the entry is not the expected one, and was not erased: read it again");
+    // F3: only the node of its owner knows that it must not put the entry again in its next
+    // session, and it knows the entry by the key as it was put.
+    if (found->owner && level_ >= guarded_entries_level && !canary("ANY_NODE_ERASES_OWNED_ENTRY")
+        && (found->owner->session != context.from.id || stored->first != cmd.key))
+      return refuse_with(context.reply, status::busy,
+                         "a living actor owns the entry, which was not erased: stop that actor, or "
+                         "erase the entry on its node; 'paxtor entries' shows its key and owner");
     // The window remembers a token for each command, so a repeat gets the same report.
     context.reply.grant = token{context.at.value};
     if (found->owner)
