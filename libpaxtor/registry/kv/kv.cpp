@@ -8,6 +8,7 @@
 #include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/registry/level.hpp"
 #include "libpaxtor/registry/one_id.hpp"
+#include "libpaxtor/registry/sessions.hpp"
 
 namespace paxtor::registry {
 
