@@ -26,6 +26,14 @@ using script = std::function<caf::result<int>(actor)>;
 
 const caf::delegated<int> later{};
 
+#if CAF_VERSION_MAJOR < 1
+struct unregistered {
+  int value = 0;
+
+  friend auto inspect(auto& archive, unregistered& self) { return archive(self.value); }
+};
+#endif
+
 int code(errc error) {
   return -static_cast<int>(error);
 }
@@ -256,6 +264,39 @@ TEST_CASE("promises: a handler that fails takes its replies back") {
     CHECK(earlier.get() == 100);
   }
   CHECK(it.read() == 100);
+}
+
+TEST_CASE("promises: a request that does not reach its delegate does not deny the change") {
+  world it;
+  const auto delegate_to = [&it](const caf::actor& worker) {
+    return it.send(
+      [worker](actor self) { return self->delegate(worker, int{self->edit() += 5}), later; });
+  };
+  const caf::scoped_actor self{it.cluster.node("n1").system()};
+  std::future<int> reply;
+  SUBCASE("the delegate has ended") {
+    const auto worker = it.echo();
+    caf::anon_send_exit(worker, caf::exit_reason::kill);
+    self->wait_for(worker);
+    reply = delegate_to(worker);
+  }
+  SUBCASE("it ends with the request in its mailbox") {
+    const caf::scoped_actor worker{self->system()};
+    reply = delegate_to(caf::actor{worker});
+    REQUIRE(eventually([&] { return it.read() == 105; }));
+  }
+#if CAF_VERSION_MAJOR < 1
+  SUBCASE("the message cannot be serialized") {
+    // The caller is on another node.
+    reply = it.send([](actor instance) {
+      instance->edit() += 5;
+      const auto remote = caf::actor_cast<caf::actor>(instance->current_sender());
+      return instance->delegate(remote, unregistered{}), later;
+    });
+  }
+#endif
+  CHECK(reply.get() == code(errc::outcome_unknown));
+  CHECK(it.read() == 105);
 }
 
 TEST_CASE("promises: a delegate answers after a good end, also from another node") {

@@ -25,8 +25,6 @@ namespace paxtor::net {
 
 namespace {
 
-constexpr bool trap_is_sender = caf_version >= 10000;
-
 /// The `shared` of the actor whose turns this thread runs.
 constinit thread_local const void* catcher_in_turn = nullptr;
 
@@ -99,6 +97,14 @@ public:
   void take(caf::mailbox_element_ptr message, executor* context) override;
 
   [[nodiscard]] const char* name() const override { return "paxtor.promise"; }
+
+  /// False: it is meant for the caller, by somebody who sees this trap as the sender.
+  [[nodiscard]] bool is_reply(const caf::mailbox_element& message) const {
+    if (!request.is_request())
+      return caf_version < 10000 || message.mid.is_async();
+    // A reply that goes by a stage still has the id and the sender of its request.
+    return message.mid.is_response() || (caf_version < 10000 && message.sender.get() == ctrl());
+  }
 
   void watch_caller() {
     watch_ = ctrl();
@@ -178,8 +184,7 @@ private:
 };
 
 void promise_catcher::trap::take(caf::mailbox_element_ptr message, executor* context) {
-  if (trap_is_sender
-      && !(request.is_request() ? message->mid.is_response() : message->mid.is_async())) {
+  if (!is_reply(*message)) {
     caller->enqueue(std::move(message), context);
     return;
   }
@@ -245,9 +250,10 @@ void promise_catcher::arm(caf::local_actor& self, caf::mailbox_element& message)
 #if CAF_VERSION_MAJOR < 1
   behind_ = std::exchange(message.stages, std::move(spare_stages_));
   message.stages.push_back(armed_);
-#else
-  sender_ = std::exchange(message.sender, armed_);
+  if (!message.mid.is_request())
+    return;
 #endif
+  sender_ = std::exchange(message.sender, armed_);
 }
 
 void promise_catcher::disarm(caf::mailbox_element& message, bool has_failed, bool has_changed) {
@@ -272,7 +278,7 @@ void promise_catcher::disarm(caf::mailbox_element& message, bool has_failed, boo
   }
   if (!is_new)
     return;
-  // With CAF 1.x, a handler can also keep it as the sender, through a pointer to a base class.
+  // A handler can also keep it as the sender, through a pointer to a base class.
   if (!is_taken && handle->strong_refs == 2 && handle->weak_refs == 1) {
     way.caller = nullptr;
     return;
@@ -280,8 +286,7 @@ void promise_catcher::disarm(caf::mailbox_element& message, bool has_failed, boo
   spare_ = nullptr;
   way.behind = std::move(behind);
   way.has_changed = has_changed;
-  if (trap_is_sender || !way.request.is_request())
-    way.watch_caller();
+  way.watch_caller();
   if (!way.request.is_request())
     remember(handle);
 }

@@ -22,8 +22,9 @@ namespace paxtor::net {
 using caught_reply_atom = detail::atom<"pxCaught">;
 
 /// A promise takes the way back out of the current message, and CAF has no hook in it. So each
-/// message gets a way back that leads to a *trap*, before its handler runs. With CAF 0.17 the trap
-/// is a stage. CAF 1.x has none, so there it stands in for the sender, and passes all else on.
+/// message gets a way back that leads to a *trap*, before its handler runs. The trap stands in for
+/// the sender, and passes all else on. With CAF 0.17 it is a stage, and the sender only of a
+/// request, because the error for one that does not reach its delegate skips all stages.
 ///
 /// It drives session::promised_replies. Only the actor's thread may call it.
 class promise_catcher {
