@@ -198,7 +198,7 @@ struct durable_core::json_call {
 
 void durable_core::on_json_call(net::handler_call& call) {
   call.outcome = net::handler_call::status::handled;
-  if (!self_->current_mailbox_element()->mid.is_request())
+  if (!self_->current_mailbox_element()->mid.is_request() || !current_sender())
     return;
   const auto& name = call.message.get_as<std::string>(1);
   const auto& argument = call.message.get_as<std::string>(2);
@@ -236,9 +236,12 @@ void durable_core::on_json_call(net::handler_call& call) {
     const net::message_shape shape{*message};
     return add_waiter(shape, [this, waiting = std::move(read)] { return run_json_call(waiting); });
   }
+  // C21: only the handler knows whether this is a poll, which would take a job for nobody.
+  const bool is_client_gone = net::has_ended(current_sender().get())
+                              || (terms_.notes && session::has_hung_up(terms_.notes->hung_up));
   // The promise takes the sender, which could not read a reply that a handler sent by itself.
   held_reply answer{.promise = self_->make_response_promise(), .since = handler_began_};
-  auto ran = run_json_call(read);
+  auto ran = is_client_gone ? std::nullopt : run_json_call(read);
   if (!ran)
     ran = {json_reply(json_reply_kind::not_handled, describe(net::handler_says_not_yet()),
                       actors::not_yet_number)};

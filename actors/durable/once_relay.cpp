@@ -51,7 +51,8 @@ void send_hint(const caf::strong_actor_ptr& target, std::string hint, net::execu
 std::string hang_up(const session::call_notes& notes) {
   if (notes.hung_up)
     notes.hung_up->set();
-  return std::string{session::end_wait_prefix} + std::to_string(notes.wait_ticket);
+  const auto ticket = notes.wait_ticket != 0 ? notes.wait_ticket : notes.first_ticket;
+  return std::string{session::end_wait_prefix} + std::to_string(ticket);
 }
 
 } // namespace

@@ -192,7 +192,7 @@ watcher::~watcher() {
 
 void watcher::wait_for(events wanted) {
   const auto bits = (wanted.read ? UV_READABLE : 0) | (wanted.write ? UV_WRITABLE : 0)
-                    | (wanted.hang_up ? UV_DISCONNECT : 0);
+                    | (wanted.hang_up ? UV_DISCONNECT : 0) | (wanted.reset ? UV_PRIORITIZED : 0);
   if (valid() && bits != std::exchange(handle_->events, bits))
     handle_->start();
 }

@@ -108,6 +108,8 @@ public:
     bool write = false;
     /// The peer has closed its side, whether or not bytes are left to read.
     bool hang_up = false;
+    /// The connection is reset. libuv cannot wait for that alone, so urgent data counts too.
+    bool reset = false;
   };
   void wait_for(events wanted);
 

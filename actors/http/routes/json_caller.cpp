@@ -1,6 +1,7 @@
 #include "actors/http/routes/json_caller.hpp"
 
 #include <algorithm>
+#include <random>
 #include <string>
 #include <utility>
 #include <variant>
@@ -15,6 +16,7 @@
 #include "actors/durable/once_relay.hpp"
 #include "actors/node/node.hpp"
 #include "actors/singleton/singleton_proxy.hpp"
+#include "net/caf/remoting/hang_ups.hpp"
 #include "net/caf/runtime/error_marks.hpp"
 #include "net/caf/runtime/mailbox_limit.hpp"
 
@@ -27,6 +29,14 @@ constexpr std::chrono::milliseconds redelivery_pause{10};
 constexpr std::chrono::milliseconds call_handles_stay{500};
 /// Types without a host whose saved states are searched at once.
 constexpr std::size_t max_state_searches = 64;
+
+std::shared_ptr<const session::call_notes> notes_for_first_try(const trace_context& trace) {
+  thread_local std::mt19937_64 tickets{std::random_device{}()};
+  return std::make_shared<const session::call_notes>(
+    session::call_notes{.trace = trace ? trace.traceparent() : std::string{},
+                        .hung_up = net::make_hang_up_flag(),
+                        .first_ticket = tickets() | 1U});
+}
 
 std::string name_of_call_error(errc code) {
   return code == errc::none ? "" : to_string(code);
@@ -159,7 +169,8 @@ json_caller::json_caller(net::event_loop& loop, cluster api, std::size_t max_cal
       forget_handles_(loop, [this] { handles_.clear(); }) {}
 
 void json_caller::call(json_request request, result_handler on_result,
-                       std::function<void(call_id)> on_wait) {
+                       std::function<void(call_id)> on_wait,
+                       const std::function<void(call_id)>& on_open) {
   auto name = key::from_user(request.key);
   if (!name.ok())
     return on_result(result_of_call_error(make_error(errc::invalid, "the key: " + name.problem())));
@@ -183,9 +194,11 @@ void json_caller::call(json_request request, result_handler on_result,
                               std::move(share), tries, std::move(on_result), std::move(singleton)})
       ->second;
   open.on_wait = std::move(on_wait);
-  open.notes = notes_with(trace_context{open.request.traceparent});
+  open.notes = notes_for_first_try(trace_context{open.request.traceparent});
   open.timeout = std::make_unique<net::timer>(loop_, [this, id] { on_timeout(id); });
   open.timeout->set(net::timer::clock::now() + open.request.timeout);
+  if (on_open)
+    on_open(id);
   if (is_offered)
     send_try(id);
   else
@@ -196,6 +209,16 @@ void json_caller::end_wait(call_id id) {
   auto* const open = find(id);
   if (open == nullptr || !open->is_waiter)
     return;
+  open->tries.end_wait(net::deadline_now());
+  requests_.end_wait(open->singleton, open->last_try);
+}
+
+void json_caller::cancel(call_id id) {
+  auto* const open = find(id);
+  if (open == nullptr)
+    return;
+  // It keeps its share until the try has left the mailbox.
+  open->is_cancelled = true;
   open->tries.end_wait(net::deadline_now());
   requests_.end_wait(open->singleton, open->last_try);
 }
@@ -326,6 +349,8 @@ caf::actor json_caller::handle_of(const std::string& type, const key& name) {
 
 void json_caller::send_try(call_id id) {
   auto& open = calls_.at(id);
+  if (open.is_cancelled)
+    return finish(id, result_of_call_error(may_have_been_done("its client has gone")));
   const session::call_deadline deadline{open.tries.deadline(),
                                         open.request.idempotency_key.empty()};
   open.last_try = requests_.send(open.singleton, open.message, {deadline, open.notes},

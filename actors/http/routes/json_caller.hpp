@@ -42,8 +42,13 @@ public:
   /// Starts the singleton if needed, but only if a host has offered this call for this key.
   /// `on_result` runs once, perhaps before this returns, and may make the next call.
   /// `on_wait` runs if its handler says "not yet", and the call begins to wait (C21).
+  /// `on_open` runs before the first try, unless the call is refused at once.
   void call(json_request request, result_handler on_result,
-            std::function<void(call_id)> on_wait = {});
+            std::function<void(call_id)> on_wait = {},
+            const std::function<void(call_id)>& on_open = {});
+
+  /// The client can read no result, so the handler must not begin. The call may have ended.
+  void cancel(call_id id);
 
   /// The client of a waiting call has hung up. Its result still follows. The call may have ended.
   void end_wait(call_id id);
@@ -73,6 +78,7 @@ private:
     /// As loop_requests::send has returned it.
     std::uint64_t last_try = 0;
     bool is_waiter = false;
+    bool is_cancelled = false;
   };
 
   /// By the latest list. None: a host takes the call.

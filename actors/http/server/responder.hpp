@@ -27,6 +27,8 @@ public:
   void send_result_of(std::function<reply()> query) const;
   /// Runs `action` once, perhaps at once, if the client closes its side before it has the reply.
   void on_hang_up(net::task action) const;
+  /// The same, but only if the client can no longer read the reply, which must not be a stream.
+  void on_gone(net::task action) const;
 
   [[nodiscard]] net::event_loop& loop() const;
 

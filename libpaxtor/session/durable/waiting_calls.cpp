@@ -10,13 +10,9 @@
 
 namespace paxtor::session {
 
-namespace {
-
-bool has_hung_up(const waiting_calls::terms& wait) {
-  return wait.hung_up && wait.hung_up->is_set() && !canary("HUNG_UP_CALL_RUNS");
+bool has_hung_up(const std::shared_ptr<hang_up_flag>& flag) {
+  return flag && flag->is_set() && !canary("HUNG_UP_CALL_RUNS");
 }
-
-} // namespace
 
 void waiting_calls::add(const terms& wait, std::unique_ptr<waiter> call) {
   // An earlier try must not run after this one has told its caller that nothing was done.
@@ -28,7 +24,7 @@ void waiting_calls::add(const terms& wait, std::unique_ptr<waiter> call) {
   }
   after_turn();
   // It is no timeout: a try may have run at an earlier instance, which only its node knows.
-  if (has_hung_up(wait) || call->has_left())
+  if (has_hung_up(wait.hung_up) || call->has_left())
     return end(*call, wait_end::returned);
   if (call->run())
     return;
@@ -97,7 +93,7 @@ bool waiting_calls::run(entry& waiting) {
     return false;
   if (waiting.call->has_left())
     return true;
-  if (has_hung_up(waiting.wait)) {
+  if (has_hung_up(waiting.wait.hung_up)) {
     end(*waiting.call, wait_end::timed_out);
     return true;
   }

@@ -17,6 +17,9 @@
 
 namespace paxtor::session {
 
+/// C21: if so, no handler may run for the call. `flag` may be null.
+[[nodiscard]] bool has_hung_up(const std::shared_ptr<hang_up_flag>& flag);
+
 class turn_runner;
 
 /// Of one instance.

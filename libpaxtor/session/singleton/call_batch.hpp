@@ -33,7 +33,9 @@ struct call_item {
     taken = 6,    ///< The first call has gone to an instance, so a reply follows.
     returned = 7, ///< No instance has seen the first call, and none will.
     // To a host.
-    time_left = 8, ///< The call that follows has its deadline in `target` microseconds.
+    /// The call that follows has its deadline in `target` microseconds, and the `first_ticket`
+    /// `number`.
+    time_left = 8,
     // Any other message. `number` is CAF's message id, and `target` the receiver.
     message = 9,
     stage_reply = 10, ///< The same with a sender of the reader's node: a reply of CAF 0.17.

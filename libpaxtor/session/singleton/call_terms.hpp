@@ -27,6 +27,8 @@ struct call_notes {
   bool has_added_key = false;
   /// Null without a ticket. The caller's node and the host each have their own.
   std::shared_ptr<hang_up_flag> hung_up{};
+  /// In place of `wait_ticket`, while a call does not wait yet: not 0 if its client can go away.
+  std::uint64_t first_ticket = 0;
 };
 
 struct call_terms {

@@ -284,7 +284,7 @@ void call_links::add_terms(link& to, const session::call_terms& terms) {
     return;
   const auto left = std::max(deadline.at - deadline_now(), duration::zero());
   const auto kind = deadline.is_soft ? item_kind::soft_time_left : item_kind::time_left;
-  add(to, {kind, 0, static_cast<std::uint64_t>(left.count())});
+  add(to, {kind, notes ? notes->first_ticket : 0, static_cast<std::uint64_t>(left.count())});
 }
 
 auto call_links::write(const caf::message& content, lost_message about)
@@ -368,6 +368,8 @@ void call_links::read_batch(link& by, const caf::node_id& from, std::string_view
       case item_kind::soft_time_left:
         by.deadline = {deadline_now() + time_from_peer(item->target),
                        item->what == item_kind::soft_time_left};
+        if (item->number != 0)
+          on_note(by, *item);
         break;
       case item_kind::trace:
       case item_kind::wait:
@@ -414,10 +416,12 @@ void call_links::on_note(link& from, const session::call_item& item) {
     from.notes->trace = trace_context{item.content}.traceparent();
     return;
   }
+  from.notes->hung_up = from.waits.flag_of(item.number);
+  if (item.what != item_kind::wait)
+    return;
   from.notes->wait_ticket = item.number;
   from.notes->waits_since = deadline_now() - time_from_peer(item.target);
   from.notes->has_added_key = !item.content.empty();
-  from.notes->hung_up = from.waits.flag_of(item.number);
 }
 
 arrival call_links::take_arrival(link& from, const session::call_item& call) {

@@ -333,6 +333,33 @@ TEST_CASE_FIXTURE(queues, "C21: a hang-up overtakes a job that its busy queue al
   CHECK(next_answer(next).json()["reply"] == 77);
 }
 
+TEST_CASE_FIXTURE(queues, "C21: a call in the mailbox runs only if its client can read") {
+  choose_each_node();
+  // So both keys run on one host.
+  cluster.node(cluster.host_of("q").name() == "n1" ? "n2" : "n1").drain();
+  // This call takes the same way to the host, behind all that its node has seen.
+  const auto follow = [this] { REQUIRE(post("r/size", "0").status == 200); };
+  follow();
+  const int before = began_puts;
+  holds_puts = true;
+  caf::anon_send(handle(), inc_atom::value, 77);
+  REQUIRE(eventually([&] { return began_puts > before; }));
+  {
+    line gone{port()};
+    REQUIRE(gone.say(post_bytes("queue/q/take?timeout=60s", "")));
+    follow();
+  }
+  line script{port()};
+  REQUIRE(script.say(post_bytes("queue/q/take?timeout=60s", "")));
+  ::shutdown(script.fd(), SHUT_WR);
+  follow();
+  follow();
+  holds_puts = false;
+  const auto taken = next_answer(script);
+  REQUIRE(taken.status == 200);
+  CHECK(taken.json()["reply"] == 77);
+}
+
 TEST_CASE("C21: a link flags the wait that a hint ends, and forgets those that are over") {
   paxtor::net::hang_ups waits;
   const auto first_try = waits.flag_of(12);
