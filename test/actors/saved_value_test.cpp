@@ -46,6 +46,8 @@ struct house {
   double area = 0;
   std::unordered_set<std::string> guests{};
   int unsaved = 0;
+  color draft = color::red;
+  std::map<std::string, std::vector<coat>> drafts{};
 };
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(house, door, walls, done, code, area, guests)
 
@@ -103,6 +105,10 @@ caf::behavior painter(paxtor::durable<house>* self) {
       self->edit().walls[1] = {{color::green}, {paint}};
     else if (place == "done")
       self->edit().done.value = 99 + value;
+    else if (place == "drafts")
+      self->edit() = {.draft = paint, .drafts = {{"hall", {{paint}}}}};
+    else if (place == "door and draft")
+      self->edit() = {.door = paint, .draft = paint};
     else if (place == "row")
       self->map<int, color>("colors").put(1, paint);
     else if (place == "named row")
@@ -125,7 +131,8 @@ TEST_CASE("saved value: one that would load as another is refused") {
   paxtor::testing::test_cluster cluster{{.nodes = 1, .configure = configure_painter}};
   auto& node = cluster.node("n1");
   const auto it = node.cluster().name("it", "painter");
-  for (const std::string place : {"door", "wall", "done", "row", "named row", "message"}) {
+  for (const std::string place :
+       {"door", "door and draft", "wall", "done", "row", "named row", "message"}) {
     CAPTURE(place);
     const auto refused = node.request<int>(it, place, 2);
     REQUIRE_FALSE(refused);
@@ -138,6 +145,16 @@ TEST_CASE("saved value: one that would load as another is refused") {
     CHECK(node.request<int>(it, place, 1) == 1);
   }
   CHECK(node.request<int>(it, std::string{"all that is sound"}, 1) == 1);
+  CHECK(node.request<int>(it, std::string{"drafts"}, 2) == 2);
+}
+
+TEST_CASE("saved value: a JSON reply with an enum value that has no name is refused") {
+  const auto& offer = paxtor::json_call<can(int)>;
+  nlohmann::json reply;
+  CHECK(offer.write_reply(caf::make_message(can{color::green}), reply));
+  CHECK(reply["paint"] == "green");
+  CHECK_THROWS_WITH(offer.write_reply(caf::make_message(can{color::blue}), reply),
+                    doctest::Contains("NLOHMANN_JSON_SERIALIZE_ENUM"));
 }
 
 TEST_CASE("saved value: an enum is found at any depth") {

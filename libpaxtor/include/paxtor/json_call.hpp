@@ -59,6 +59,7 @@ bool write_call_reply([[maybe_unused]] const caf::message& reply,
   if constexpr (!std::is_void_v<Reply> && is_json_value<Reply>) {
     if (!reply.match_elements<Reply>())
       return false;
+    detail::check_enums(reply.get_as<Reply>(0));
     write_as_json<Reply>(out, &reply.get_as<Reply>(0));
   }
   return true;

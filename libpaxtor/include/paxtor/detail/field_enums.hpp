@@ -7,6 +7,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <exception>
 #include <tuple>
 #include <type_traits>
 #include <utility>
@@ -116,13 +117,100 @@ struct enum_finder {
 template <class T>
 inline constexpr bool may_hold_named_enum = enum_finder<8>::finds<T>();
 
+/// The standard's traits say that any container can be copied, whatever it holds.
+template <int Depth>
+struct copy_checker {
+  template <class Field>
+  static constexpr bool allows() {
+    using T = std::remove_cvref_t<Field>;
+    using inner = copy_checker<Depth - 1>;
+    if constexpr (Depth == 0 || !(std::is_scalar_v<T> || is_complete_class<T>)) {
+      return false;
+    } else if constexpr (std::is_trivially_copyable_v<T> || !std::is_copy_assignable_v<T>) {
+      return std::is_copy_assignable_v<T>;
+    } else if constexpr (owns_items<T> && requires { typename T::mapped_type; }) {
+      return inner::allows_all(part_types<typename T::key_type, typename T::mapped_type>{});
+    } else if constexpr (is_optional_field<T> || owns_items<T>) {
+      return inner::template allows<typename T::value_type>();
+    } else if constexpr (requires(const T& value) { detail::visit_parts(value, part_lister{}); }) {
+      using parts = decltype(detail::visit_parts(std::declval<const T&>(), part_lister{}));
+      return inner::allows_all(parts{});
+    }
+    return false;
+  }
+
+  template <class... Parts>
+  static constexpr bool allows_all(part_types<Parts...> /*parts*/) {
+    return (allows<Parts>() && ...);
+  }
+};
+
+template <class T>
+void check_enums(const T& value);
+
+template <class T>
+concept loads_in_place = requires(const nlohmann::json& json, T& value) {
+  requires std::is_aggregate_v<T> && json_convertible<T>;
+  requires std::is_default_constructible_v<T> && std::is_move_assignable_v<T>;
+  json.get_to(value);
+};
+
+/// True if the JSON of `whole` leaves out `part`, its member at `Place`, which has failed the
+/// check. A load overwrites each member that is saved, so only an unsaved one fails it afterwards.
+template <std::size_t Place, class T, class Part>
+bool is_unsaved_part([[maybe_unused]] const T& whole, [[maybe_unused]] const Part& part) {
+  if constexpr (loads_in_place<T> && copy_checker<8>::allows<Part>()) {
+    const nlohmann::json written = whole;
+    auto plain = T();
+    auto planted = T();
+    detail::visit_parts(planted, [&part](const auto&... parts) {
+      const_cast<Part&>(std::get<Place>(std::tie(parts...))) = part; // NOLINT(*-const-cast)
+    });
+    written.get_to(plain);
+    written.get_to(planted);
+    try {
+      detail::visit_parts(planted, [](const auto&... parts) {
+        detail::check_enums(std::get<Place>(std::tie(parts...)));
+      });
+    } catch (const std::exception&) {
+      // They differ if a from_json appends to the member.
+      return nlohmann::json::to_cbor(planted) == nlohmann::json::to_cbor(plain);
+    }
+  }
+  return false;
+}
+
+template <std::size_t Place, class T, class Part>
+void check_enums_of_part([[maybe_unused]] const T& whole, [[maybe_unused]] const Part& part) {
+  if constexpr (may_hold_named_enum<Part>) {
+    try {
+      detail::check_enums(part);
+    } catch (const std::exception&) {
+      if (!detail::is_unsaved_part<Place>(whole, part))
+        throw;
+    }
+  }
+}
+
+template <class T, std::size_t... Place, class... Parts>
+void check_enums_of_parts(const T& whole, std::index_sequence<Place...> /*places*/,
+                          const Parts&... parts) {
+  (detail::check_enums_of_part<Place>(whole, parts), ...);
+}
+
 template <class T>
 void check_enums([[maybe_unused]] const T& value) {
   if constexpr (!may_hold_named_enum<T>) {
     return;
   } else if constexpr (std::is_enum_v<T>) {
     const nlohmann::json written = value;
-    if (const auto read = written.template get<T>(); read != value)
+    auto read = value;
+    try {
+      read = written.template get<T>();
+    } catch (const nlohmann::json::type_error&) {
+      return; // It has only a to_json, which is enough for a reply. No load takes it for another.
+    }
+    if (read != value)
       refuse_enum(static_cast<std::int64_t>(value), written, static_cast<std::int64_t>(read));
   } else if constexpr (named_message<T>) {
     named_fields<T>::each(
@@ -137,7 +225,9 @@ void check_enums([[maybe_unused]] const T& value) {
     if (!value.valueless_by_exception())
       std::visit([](const auto& held) { detail::check_enums(held); }, value);
   } else {
-    detail::visit_parts(value, [](const auto&... parts) { (detail::check_enums(parts), ...); });
+    detail::visit_parts(value, [&value](const auto&... parts) {
+      detail::check_enums_of_parts(value, std::make_index_sequence<sizeof...(parts)>{}, parts...);
+    });
   }
 }
 
