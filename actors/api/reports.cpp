@@ -348,7 +348,7 @@ void to_json(json& out, const stored_state& state) {
          {"receipts", state.receipts},
          {"extended", state.extended},
          {"tag", shown_or_null(state.tag)},
-         {"wake_at", value_of(state.wake_at)},
+         {"wake_at", value_of(registry::shown_wake_time(state.wake_at))},
          {"stuck", shown_or_null(state.stuck)},
          {"stuck_causes", registry::causes_in(state.stuck)},
          {"near_limit", state.near_limit},

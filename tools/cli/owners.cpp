@@ -66,11 +66,8 @@ std::string show_since(const std::optional<wall_time>& when) {
 }
 
 std::optional<wall_time> first_alarm(const stored_state& state) {
-  // C22: a sender that has only refused messages has this wake time, which stands for none.
-  if (state.wake_at == registry::wall_time_of(registry::latest_alarm_ms))
-    return state.alarm;
-  return state.alarm && state.wake_at ? std::min(state.alarm, state.wake_at)
-                                      : std::max(state.alarm, state.wake_at);
+  const auto wake = registry::shown_wake_time(state.wake_at);
+  return state.alarm && wake ? std::min(state.alarm, wake) : std::max(state.alarm, wake);
 }
 
 std::string warning_of(const stored_state& state) {

@@ -26,6 +26,10 @@ cell cell_of(const stored_state& report) {
   return result;
 }
 
+std::optional<wall_time> shown_wake_time(const std::optional<wall_time>& stored) {
+  return stored != wall_time{std::chrono::milliseconds{latest_alarm_ms}} ? stored : std::nullopt;
+}
+
 bool append_page(stored_state& pages, const std::optional<stored_state>& next) {
   if (!next || (next->version != pages.version && !canary("PAGES_OF_TWO_VERSIONS")))
     return false;

@@ -127,6 +127,10 @@ struct cell_format {
 /// The earlier of the times that are not 0.
 [[nodiscard]] std::uint64_t wake_time(std::uint64_t alarm_ms, std::uint64_t tidy_ms);
 
+/// A wake time for people. C22: a sender that has only refused messages keeps `latest_alarm_ms` as
+/// its own, so that it is searched for messages, but nothing is due then.
+[[nodiscard]] std::optional<wall_time> shown_wake_time(const std::optional<wall_time>& stored);
+
 /// What `state` would count towards the quota. REQUIRES: it has its parts and spec.
 [[nodiscard]] std::size_t counted_size(const stored_state& state);
 
