@@ -1458,6 +1458,64 @@ struct refusing_world : warm_world {
 
 } // namespace
 
+TEST_CASE_FIXTURE(refusing_world, "C22: an erase loses no message of its sender, unless forced") {
+  using session::erasure;
+  std::string risk;
+  bool forces = false;
+  bool arrives = false;
+  SUBCASE("it was refused") {
+    a.send_one_way("no");
+    drain();
+    CHECK_FALSE(registry::shown_wake_time(stored("a").wake_at));
+    SUBCASE("by default") {
+      risk = "its durable message to \"b\" was refused";
+    }
+    SUBCASE("with force") {
+      forces = true;
+    }
+  }
+  SUBCASE("it waits behind the first page") {
+    REQUIRE(a.put("row", 100'000).why.empty());
+    a.send_one_way("1");
+    a.save();
+    CHECK(registry::shown_wake_time(stored("a").wake_at));
+    SUBCASE("for good") {
+      risk = "its durable message to \"b\" still waits";
+    }
+    SUBCASE("for a moment") {
+      arrives = true;
+    }
+  }
+
+  time_point now;
+  const auto until = now + std::chrono::seconds{1};
+  erasure erase{key("a"),
+                registry::control{{}, key("a"), registry::control_action::erase, {}},
+                {.instance_until = until, .until = until, .forces = forces}};
+  for (auto next = erase.begin(now); !std::holds_alternative<erasure::finished>(next.request);
+       now += next.delay) {
+    if (now > time_point{} && std::exchange(arrives, false))
+      drain();
+    if (const auto* query = std::get_if<registry::query>(&next.request)) {
+      const auto* page = std::get_if<registry::query_state>(query);
+      next = page != nullptr ? erase.on_reply(now, reg.ask(*page)) : erase.on_reply(now, find("a"));
+      continue;
+    }
+    auto command = std::get<registry::command>(next.request);
+    *registry::origin_of(command) = from(caller);
+    const auto answer = ask(command);
+    settle();
+    registry::report reply;
+    next = registry::decode(answer.value, reply)
+             ? erase.on_reply(now, reply)
+             : erase.on_error(now, registry::errc_of(answer.code), answer.detail);
+  }
+  CHECK(erase.risk() == risk);
+  CHECK((erase.refusal() == errc::busy) == !risk.empty());
+  CHECK(erase.would_lose_message() == !risk.empty());
+  CHECK((stored("a").version != 0) == !risk.empty());
+}
+
 TEST_CASE_FIXTURE(refusing_world, "C22: a refused message stays, and holds up nothing") {
   for (const auto* body : {"1", "no", "2"})
     a.send_one_way(body);

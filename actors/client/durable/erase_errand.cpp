@@ -152,10 +152,14 @@ private:
 
   void refuse(errc code) {
     auto text = "nothing was erased, because " + erasure_.risk();
-    if (code == errc::busy)
-      text += is_own_key_ ? ". A singleton erases its own state with self->erase()"
-                          : ", so a durable message could run again. See paxtor why and paxtor "
-                            "messages --to, and try again, or use paxtor state erase --force";
+    if (code == errc::busy && is_own_key_)
+      text += ". A singleton erases its own state with self->erase()";
+    else if (erasure_.would_lose_message())
+      text += ", and would be lost. See paxtor messages --from, retry or drop its messages, and "
+              "try again, or use paxtor state erase --force";
+    else if (code == errc::busy)
+      text += ", so a durable message could run again. See paxtor why and paxtor messages --to, "
+              "and try again, or use paxtor state erase --force";
     // The caller may be an instance that has ended meanwhile.
     log_.warn("a singleton was not erased", {{"name", receiver_.text()}, {"why", text}});
     finish(make_error(code == errc::none ? errc::not_delivered : code, std::move(text)));

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "libpaxtor/base/canary.hpp"
+
 namespace paxtor::session {
 
 namespace {
@@ -39,6 +41,7 @@ auto erasure::ask(phase next, decltype(step::request) request, duration delay) -
 
 auto erasure::begin(time_point now) -> step {
   now_ = now;
+  delivers_until_ = now + std::min<duration>(limits_.patience, limits_.instance_until - now) / 2;
   return begin_pass();
 }
 
@@ -60,8 +63,13 @@ auto erasure::on_reply(time_point now, const registry::report& reply) -> step {
     case phase::outline: {
       const auto& outline = std::get<page>(reply);
       version_ = outline ? outline->version : 0;
-      return outline && outline->extended ? ask(phase::answers, smallest_page(name_)) : end_pass();
+      if (!outline || !outline->extended)
+        return end_pass();
+      const bool may_lose = limits_.forces || canary("ERASE_LOSES_MESSAGES");
+      return ask(may_lose ? phase::answers : phase::outbox, smallest_page(name_));
     }
+    case phase::outbox:
+      return on_outbox(std::get<page>(reply));
     case phase::answers:
       return on_answers(std::get<page>(reply));
     case phase::sender:
@@ -89,6 +97,7 @@ auto erasure::on_error(time_point now, errc code, const std::string& why) -> ste
   const bool has_changed = code == errc::busy || code == errc::conflict;
   switch (phase_) {
     case phase::outline:
+    case phase::outbox:
     case phase::answers:
     case phase::holding:
     case phase::ending:
@@ -123,6 +132,27 @@ auto erasure::on_error(time_point now, errc code, const std::string& why) -> ste
       break;
   }
   return {};
+}
+
+auto erasure::on_outbox(const std::optional<stored_state>& page) -> step {
+  for (const auto& [row, message] : page ? messages_of(*page) : decltype(messages_){}) {
+    // Like its alarms, its jobs and its messages to itself end with the singleton.
+    if (!message.is_waiting() || message.is_job() || message.receiver == name_.text())
+      continue;
+    if (!message.is_refused && stops() && !has_held_) {
+      if (now_ >= delivers_until_)
+        return hold();
+      auto again = begin_pass();
+      again.delay = 5 * erasure_pause;
+      return again;
+    }
+    would_lose_message_ = true;
+    return give_up("its durable message to " + registry::brief(message.receiver)
+                   + (message.is_refused ? " was refused" : " still waits"));
+  }
+  if (auto more = rows_behind(page, registry::outbox_prefix))
+    return ask(phase::outbox, std::move(*more));
+  return ask(phase::answers, smallest_page(name_));
 }
 
 auto erasure::on_answers(const std::optional<stored_state>& page) -> step {

@@ -22,6 +22,9 @@ namespace paxtor::session {
 /// So each *pass* moves the answers to their senders, and then erases the version that it has read.
 /// If the singleton runs or has saved again, the key is held, and another pass follows.
 ///
+/// A pass first looks for messages that the singleton has yet to deliver to others. It waits
+/// for them a while. A busy sender always has some, so it is then held, and sends them as it ends.
+///
 /// If that fails, it ends its hold and refuses. Only `limits::forces` erases all the same.
 class erasure {
 public:
@@ -68,12 +71,15 @@ public:
   [[nodiscard]] const std::string& risk() const { return risk_; }
   /// Set: nothing was erased, because of the `risk`. It is `busy`, or a request's error.
   [[nodiscard]] std::optional<errc> refusal() const { return refusal_; }
+  /// The `risk` is another: a message of this singleton would be lost.
+  [[nodiscard]] bool would_lose_message() const { return would_lose_message_; }
   /// The instance that the hold has ended, just after that order.
   [[nodiscard]] const std::optional<singleton_report>& stopped() const { return stopped_; }
 
 private:
   enum class phase : std::uint8_t {
     outline,
+    outbox,
     answers,
     sender,
     saving,
@@ -87,6 +93,7 @@ private:
 
   [[nodiscard]] step ask(phase next, decltype(step::request) request, duration delay = {});
   [[nodiscard]] step begin_pass();
+  [[nodiscard]] step on_outbox(const std::optional<stored_state>& page);
   [[nodiscard]] step on_answers(const std::optional<stored_state>& page);
   [[nodiscard]] step read_sender(duration delay = {});
   [[nodiscard]] step on_sender(const std::optional<stored_state>& page);
@@ -103,6 +110,7 @@ private:
   phase phase_ = phase::outline;
   time_point now_;
   time_point pass_until_;
+  time_point delivers_until_;
   /// Of the receiver, when this pass began.
   std::uint64_t version_ = 0;
   /// By the senders that are left. The next three are of the first.
@@ -111,6 +119,7 @@ private:
   std::map<std::string, outgoing_message> messages_;
   bool was_busy_ = false;
   bool has_held_ = false;
+  bool would_lose_message_ = false;
   std::optional<singleton_report> stopped_;
   std::string risk_;
   std::optional<errc> refusal_;
