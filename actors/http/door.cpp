@@ -233,11 +233,17 @@ void door::call(request what, const responder& client) {
     if (ends_waits_)
       caller_->end_waits();
   }
-  caller_->call(wanted.take(), send, [this, client](actors::json_caller::call_id id) {
-    // Otherwise a poller that has gone would still take a job.
+  // Otherwise a poller that has gone would still take a job.
+  const auto on_wait = [this, client](actors::json_caller::call_id id) {
     client.on_hang_up([this, id] {
       if (caller_)
         caller_->end_wait(id);
+    });
+  };
+  caller_->call(wanted.take(), send, on_wait, [this, &client](actors::json_caller::call_id id) {
+    client.on_gone([this, id] {
+      if (caller_)
+        caller_->cancel(id);
     });
   });
 }

@@ -89,6 +89,8 @@ connection::connection(const service& shared, net::channel socket, responder rep
 connection::~connection() {
   if (on_hang_up_)
     on_hang_up_();
+  if (on_gone_)
+    on_gone_();
   // A stream has no length, so only the alert tells its client that nothing is missing.
   if (output_.empty())
     send_closure_alert();
@@ -117,9 +119,11 @@ void connection::on_ready() {
     case phase::waiting:
       // A call's client has pipelined a request, or closed its side. A script may do that, and
       // still wait for its answer. To stop watching only now saves each call two system calls.
-      if (on_hang_up_ && socket_.has(POLLRDHUP))
+      if (const bool is_watched = on_hang_up_ || on_gone_; !is_watched || !socket_.has(POLLRDHUP))
+        return watcher_.wait_for({.hang_up = is_watched});
+      if (on_hang_up_)
         std::exchange(on_hang_up_, nullptr)();
-      return watcher_.wait_for({.hang_up = on_hang_up_ != nullptr});
+      return on_gone_ ? probe_client() : watcher_.wait_for({});
     case phase::awaiting_piece:
     case phase::discarding:
       // Here such a client counts as gone. Else an idle stream would keep its place.
@@ -133,6 +137,17 @@ void connection::on_ready() {
     case phase::closed:
       return advance(true);
   }
+}
+
+// TCP shows the same for a full close and a half close, but a closed socket answers any byte with a
+// reset. Every response begins with "HTTP/", so a client that reads sees nothing unusual.
+void connection::probe_client() {
+  if (!std::exchange(has_probed_, true))
+    queue("H");
+  (void)flush();
+  if (socket_.has(POLLPRI))
+    close();
+  watcher_.wait_for({.reset = true});
 }
 
 void connection::shake_hands() {
@@ -352,10 +367,19 @@ void connection::watch_hang_up(net::task action) {
   on_ready();
 }
 
+void connection::watch_gone(net::task action) {
+  if (phase_ != phase::waiting)
+    return;
+  on_gone_ = std::move(action);
+  // As a rule it waits for that already, so this costs no system call.
+  watcher_.wait_for({.read = true});
+}
+
 void connection::on_reply(reply answer) {
   if (phase_ != phase::waiting && phase_ != phase::awaiting_piece)
     return;
   on_hang_up_ = nullptr;
+  on_gone_ = nullptr;
   if (!why_distrusted().empty())
     return close();
   if (answer.stream) {
@@ -365,8 +389,11 @@ void connection::on_reply(reply answer) {
   replies_.count_refusal(asked_, answer);
   is_kept_ = may_stay_open();
   const bool goes_on = answer.has_more && !asked_.head_only;
-  queue(phase_ == phase::waiting ? response_bytes(asked_, answer, is_kept_)
-                                 : std::move(answer.body));
+  auto bytes =
+    phase_ == phase::waiting ? response_bytes(asked_, answer, is_kept_) : std::move(answer.body);
+  if (std::exchange(has_probed_, false))
+    bytes.erase(0, 1);
+  queue(std::move(bytes));
   enter(goes_on ? phase::writing_piece : phase::answering);
   advance(false);
 }

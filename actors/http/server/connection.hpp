@@ -107,6 +107,8 @@ public:
   void on_reply(reply answer);
   /// As responder::on_hang_up. It also runs if the server closes the connection.
   void watch_hang_up(net::task action);
+  /// As responder::on_gone. It runs when the connection ends without a reply.
+  void watch_gone(net::task action);
   /// Ends what `is_late`.
   void on_deadline();
   /// Closes it to make room. A client that still waits for an answer gets a 503, if it can.
@@ -136,6 +138,8 @@ public:
 
 private:
   void enter(phase next);
+  /// Closes it if the client, which has closed its sending side, does not read either.
+  void probe_client();
   /// Goes on until it must wait. It reads the socket once at most, so that others get their turn.
   void advance(bool may_read);
   /// False: bytes are left.
@@ -182,6 +186,7 @@ private:
   bool client_keeps_alive_ = false;
   std::unique_ptr<reply_stream> stream_;
   net::task on_hang_up_;
+  net::task on_gone_;
   std::string output_;
   std::size_t written_ = 0;
 
@@ -189,6 +194,8 @@ private:
   bool is_served_ = false;
   bool is_kept_ = false;
   bool is_advancing_ = false;
+  /// `probe_client` has queued the first byte of the response.
+  bool has_probed_ = false;
 };
 
 } // namespace paxtor::http

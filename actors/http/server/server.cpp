@@ -329,6 +329,13 @@ void responder::on_hang_up(net::task action) const {
                            [&action](connection& link) { link.watch_hang_up(std::move(action)); });
 }
 
+void responder::on_gone(net::task action) const {
+  if (!server_->clients_.contains(connection_id_))
+    return action();
+  server_->with_connection(connection_id_,
+                           [&action](connection& link) { link.watch_gone(std::move(action)); });
+}
+
 bool responder::close_longest_idle() const {
   return server_->close_longest_idle();
 }
