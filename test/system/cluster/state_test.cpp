@@ -1,14 +1,18 @@
 // `paxtor lock --once` and `--state`, `paxtor state`, and erasing entries, with real processes.
 
+#include <chrono>
 #include <csignal>
 #include <filesystem>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include <caf/scoped_actor.hpp>
 #include <doctest/doctest.h>
 
 #include "test/system/cluster/support.hpp"
+#include "tools/cli/client.hpp"
+#include "tools/cli/text.hpp"
 
 namespace state_test {
 
@@ -459,6 +463,30 @@ TEST_CASE("erase: one entry if it is unchanged, or many, and buckets shows the r
         == "{\"bytes\":9,\"entries\":1,\"name\":\"tickets\"}\n");
   cluster.must({"erase", "tickets", "--all"});
   CHECK(cluster.must({"buckets"}).empty());
+}
+
+TEST_CASE("erase: an owned entry stays, and the others go") {
+  const one_voter cluster;
+  paxtor::node_options options;
+  options.name = "worker";
+  options.voters = paxtor::tools::split(cluster.voters, ',');
+  options.ttl = std::chrono::seconds{60};
+  options.join_timeout = std::chrono::seconds{60};
+  options.guardian = false;
+  options.log_level = "error";
+  caf::error problem;
+  const auto node = paxtor::tools::client::join(options, problem);
+  REQUIRE_MESSAGE(node != nullptr, paxtor::describe(problem));
+  const caf::scoped_actor owner{node->system()};
+  node->api()
+    .put(owner, "workers", "a", 1, {.owned = true})
+    .receive([](const paxtor::document&) {},
+             [](const caf::error& error) { FAIL(paxtor::describe(error)); });
+  cluster.must({"put", "workers", "b", "2"});
+  check_refused(cluster.run({"erase", "workers", "a"}), 77, "stop that actor");
+  check_refused(cluster.run({"erase", "workers", "--all"}), 77, "were kept: 1");
+  CHECK(cluster.run({"get", "workers", "a"}).status == 0);
+  CHECK(cluster.run({"get", "workers", "b"}).status == 1);
 }
 
 TEST_CASE("state: a large singleton with rows goes through import, a backup and export") {
