@@ -304,8 +304,8 @@ int erase_states_by_prefix(const state_args& args, std::chrono::milliseconds pat
     std::cout << "States erased: " << erased << ".\n";
   flush_output();
   if (kept > 0)
-    return complain("states that are in use, and were kept: " + std::to_string(kept)
-                      + "; erase each by its key",
+    return complain("states that are in use or have messages, and were kept: "
+                      + std::to_string(kept) + "; erase each by its key",
                     exit_busy);
   return exit_ok;
 }
@@ -687,13 +687,14 @@ Example:
       ->type_name("N")
       ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{1} << 62U))
       ->needs(one_key);
-    sub->add_flag("--force", args->force, "even if a durable message to it may then run again");
+    sub->add_flag("--force", args->force, "even if a durable message is lost, or may run again");
     add_kind_flags(*sub, *args);
     add_query_flags(*sub, *args);
     sub->footer(
       R"(A singleton that runs is stopped first, and its next message starts it with an empty state.
 The state of a lock that is held is not erased (status 77). Nor is a singleton's, if its instance
-does not end in time, or the sender of a durable message does not take its answer.
+does not end in time, the sender of a durable message does not take its answer, or a durable
+message of its own still waits or was refused.
 
 Example:
   paxtor state erase alice)");

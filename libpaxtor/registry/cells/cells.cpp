@@ -528,8 +528,8 @@ void cells::count(cluster_counts& counts) const {
   counts.stuck_outboxes = totals.stuck;
   counts.alarms = totals.alarms;
   const auto* next = cache_.first(cell_order::all_by_alarm);
-  counts.next_alarm = wall_time_of(next != nullptr ? next->number : 0);
-  if (next != nullptr)
+  counts.next_alarm = shown_wake_time(wall_time_of(next != nullptr ? next->number : 0));
+  if (next != nullptr && counts.next_alarm)
     counts.next_alarm_key = key_of_row(next->key).text();
 }
 

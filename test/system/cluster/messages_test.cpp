@@ -248,7 +248,11 @@ TEST_CASE_FIXTURE(post_office, "messages: a refused one stays until it is retrie
     REQUIRE(eventually(in_time, [&] { return is_stopped("shop"); }));
     const scratch files;
     const auto file = files.write("all", succeed({"state", "export"}));
-    succeed({"state", "erase", "shop"});
+    const auto refused = run({"state", "erase", "shop"});
+    CHECK(refused.status == 77);
+    CHECK_MESSAGE(contains(refused.err, "retry or drop its messages"), refused.err);
+    CHECK(json::parse(succeed({"state", "get", "shop", "--json"})).at("wake_at").is_null());
+    succeed({"state", "erase", "shop", "--force"});
     succeed({"singleton", "stop", "stock"});
     succeed({"state", "import", file, "--overwrite", "--restart"});
     CHECK(await_errors("no advertising")["id"] == kept["id"]);
@@ -340,7 +344,7 @@ TEST_CASE_FIXTURE(post_office, "messages: one whose effect an import erases runs
   auto undo = succeed({"state", "export", "--key", "shop"});
   SUBCASE("its sender is unchanged") {}
   SUBCASE("its sender is restored") {
-    succeed({"state", "erase", "shop"});
+    succeed({"state", "erase", "shop", "--force"});
   }
   SUBCASE("its sender is not in the file") {
     undo.clear();
