@@ -1,6 +1,5 @@
 #include "actors/durable/ack_errand.hpp"
 
-#include <chrono>
 #include <optional>
 #include <string>
 #include <utility>
@@ -10,7 +9,6 @@
 #include <paxtor/detail/requests.hpp>
 #include <paxtor/error.hpp>
 
-#include "actors/client/call.hpp"
 #include "actors/durable/save_messages.hpp"
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/base/key_id.hpp"
@@ -54,10 +52,9 @@ void ask_for_twin(const actors::message_post& post, const caf::actor_addr& agent
                   const std::string& type, std::function<void(result<std::optional<term>>)> done) {
   if (!has_other_spellings(name))
     return done(std::optional<term>{});
-  constexpr std::chrono::milliseconds patience{5000};
-  const auto question = make_call(registry::query{registry::query_name{name, type}}, patience);
   post.to_actor(
-    agent, caf::make_message(question), [name, done = std::move(done)](const caf::message& reply) {
+    agent, caf::make_message(cluster_request{cluster_request::instance_of{name, type}}),
+    [name, done = std::move(done)](const caf::message& reply) {
       if (!reply.match_elements<std::optional<singleton_report>>())
         return done(problem_of_reply(reply));
       const auto& twin = reply.get_as<std::optional<singleton_report>>(0);

@@ -50,6 +50,8 @@ struct cluster_request {
   };
   struct instance_of {
     term name;
+    /// As in registry::query_name.
+    std::optional<std::string> twin_of_type{};
   };
 
   std::variant<registry::command, state_of, instance_of> what;
