@@ -31,17 +31,25 @@ key typed_key(const std::string& text) {
   return result;
 }
 
-std::string hint_at_twin(client& node, const key& name, std::chrono::milliseconds patience) {
-  const auto typed = term::from_canonical(name.text());
-  if (!has_other_spellings(typed))
-    return {};
+std::optional<singleton_report> find_twin(client& node, const term& name,
+                                          std::chrono::milliseconds patience) {
+  if (!has_other_spellings(name))
+    return std::nullopt;
   const auto question =
-    detail::make_call(registry::query{registry::query_name{typed, std::string{}}}, patience);
-  const auto twin = ask_cluster<std::optional<singleton_report>>(
+    detail::make_call(registry::query{registry::query_name{name, std::string{}}}, patience);
+  auto twin = ask_cluster<std::optional<singleton_report>>(
     node, patience, [api = node.api(), question](auto* self) {
       return detail::call_sender::send(api, self, question);
     });
-  if (!twin || twin->name == name.text() || twin->type.empty())
+  if (twin && (twin->name == name.text() || twin->type.empty()))
+    twin.reset();
+  return twin;
+}
+
+std::string hint_at_twin(client& node, const key& name, std::chrono::milliseconds patience) {
+  const auto typed = term::from_canonical(name.text());
+  const auto twin = find_twin(node, typed, patience);
+  if (!twin)
     return {};
   return printable(registry::describe_twin(typed, term::from_canonical(twin->name), twin->type));
 }

@@ -5,6 +5,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -12,6 +13,7 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 
+#include "libpaxtor/base/term.hpp"
 #include "tools/cli/client.hpp"
 #include "tools/cli/command_line.hpp"
 #include "tools/cli/exit_status.hpp"
@@ -59,8 +61,12 @@ template <class Answer, class Ask>
   return std::move(*answer);
 }
 
-/// If `name` names no singleton, but another spelling of it does: a sentence that says what to
-/// type. Otherwise empty. Throws a `failure`.
+/// If `name` names no singleton, but another spelling of it does: that one's key and type. Throws a
+/// `failure`.
+[[nodiscard]] std::optional<singleton_report> find_twin(client& node, const term& name,
+                                                        std::chrono::milliseconds patience);
+
+/// A sentence that says what to type for that singleton. Empty: there is none.
 [[nodiscard]] std::string hint_at_twin(client& node, const key& name,
                                        std::chrono::milliseconds patience);
 

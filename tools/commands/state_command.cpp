@@ -376,6 +376,7 @@ int export_named_keys(const state_args& args, std::chrono::milliseconds patience
   auto source = open_source(args, patience);
   const auto first_line = first_export_line(source.time_of_moment(), !args.from);
   digest_writer digests;
+  std::set<std::string> exported_locks;
   for (const auto& name : names) {
     std::vector<stored_state> states;
     for (const auto kind : chosen_kinds(args)) {
@@ -401,8 +402,10 @@ int export_named_keys(const state_args& args, std::chrono::milliseconds patience
                     exit_usage};
     if (&name == &names.front())
       std::cout << first_line << '\n';
+    // Two spellings may have found the one state of a lock.
     for (const auto& state : states)
-      print_export(source, state, digests);
+      if (state.kind != state_kind::lock || exported_locks.insert(state.key).second)
+        print_export(source, state, digests);
   }
   refuse_hidden_keys(source, args);
   std::cout << last_export_line(digests) << '\n';

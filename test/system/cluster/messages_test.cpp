@@ -284,6 +284,20 @@ TEST_CASE_FIXTURE(post_office, "messages: they reach their receiver under anothe
   await_state("stock", "received", R"(["astray"])");
 }
 
+TEST_CASE_FIXTURE(post_office, "messages: an import knows a receiver under another spelling") {
+  succeed({"whereis", "42", "--type", "mailbox"});
+  send("shop", "42", "private");
+  await_errors("only after an add");
+  const scratch files;
+  const auto file = files.write("shop", succeed({"state", "export", "--key", "shop"}));
+  ask("shop", {{"add", 1}});
+  REQUIRE(eventually(in_time, [&] { return why("42")["saved"][0]["extended"] == false; }));
+  succeed({"state", "erase", "shop", "--force"});
+  const auto refused = run({"state", "import", file});
+  CHECK(refused.status == 1);
+  CHECK_MESSAGE(contains(refused.err, "may run again"), refused.err);
+}
+
 TEST_CASE_FIXTURE(post_office, "messages: commands name the spelling that a singleton has") {
   ask("43", {{"add", 1}});
   for (const auto& command : std::vector<words>{{"singleton", "stop", "43"},

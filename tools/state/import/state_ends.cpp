@@ -38,8 +38,18 @@ const message_end& message_ends::find(const std::string& moment, const std::stri
 message_end message_ends::read(const std::string& key_text,
                                const std::optional<state_origin>& origin) {
   using enum message_end::source;
-  if (!origin)
-    return message_end_of(file_ != nullptr ? missing : kept, read_answers_and_messages(key_text));
+  if (!origin) {
+    const auto state = read_answers_and_messages(key_text);
+    // R23: a durable message goes to the spelling that its receiver has.
+    const auto twin =
+      state.version == 0
+        ? find_twin(cluster_->node(), term::from_canonical(key_text), cluster_->patience())
+        : std::nullopt;
+    if (!twin)
+      return message_end_of(file_ != nullptr ? missing : kept, state);
+    return read(twin->name, file_ != nullptr ? file_->origin_of(state_kind::singleton, twin->name)
+                                             : std::nullopt);
+  }
   if (skips_existing_ && cluster_ != nullptr)
     if (const auto state = read_answers_and_messages(key_text);
         state.version != 0 && state.schema != registry::unfinished_import_schema)
