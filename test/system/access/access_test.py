@@ -120,8 +120,7 @@ class Accounts(Case):
                                                 "Accept: text/event-stream", f"http://{self.http}/api/v1/events"])
             self.assertIn("200", streams[uid].stdout.readline())
             holders[uid] = start(self.cleanup, [*as_account(uid), self.program, "lock", "--voters", self.voters,
-                                                "--ttl", "5s", f"k{uid}", "--", "sh", "-c", "echo held; exec cat"],
-                                 stderr=subprocess.DEVNULL)
+                                                f"k{uid}", "--", "sh", "-c", "echo held; exec cat"])
             self.assertEqual(holders[uid].stdout.readline(), "held\n")
         # Without its truncation, a reader never sees an empty file.
         with Path("group").open("r+") as group:
