@@ -61,7 +61,7 @@ detail::call_body::content content_of_request(const cluster_request& request) {
   if (const auto* state = std::get_if<cluster_request::state_of>(&request.what))
     return registry::query{registry::query_state{state_kind::singleton, state->name, {}, 1}};
   if (const auto* instance = std::get_if<cluster_request::instance_of>(&request.what))
-    return registry::query{registry::query_name{instance->name}};
+    return registry::query{registry::query_name{instance->name, instance->twin_of_type}};
   return std::get<registry::command>(request.what);
 }
 
