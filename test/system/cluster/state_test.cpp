@@ -470,7 +470,6 @@ TEST_CASE("erase: an owned entry stays, and the others go") {
   paxtor::node_options options;
   options.name = "worker";
   options.voters = paxtor::tools::split(cluster.voters, ',');
-  options.ttl = std::chrono::seconds{60};
   options.join_timeout = std::chrono::seconds{60};
   options.guardian = false;
   options.log_level = "error";
