@@ -65,9 +65,7 @@ public:
   /// killed: if it has not ended by then, the process is. What `self` has spawned goes on, unless
   /// it is adopted: `paxtor::adopt(self, child)`. The members of an actor's class may be
   /// destroyed after the next owner has begun: what it must find closed, close in `on_exit`.
-  /// ERRORS: deadlock, timed_out, busy, ownership_lost, overloaded, not_joined, invalid; and
-  /// outcome_unknown, if the cluster did not say in time whether the deadline came first. Then end
-  /// the actor, or let it ask for the same lock again: that `why` names it is no grant.
+  /// ERRORS: deadlock, timed_out, busy, ownership_lost, overloaded, not_joined, invalid.
   template <class Self>
   auto lock(Self&& self, const keys& what, const lock_options& options = {}) const {
     return submit(self, detail::lock_call(what, options));
