@@ -20,8 +20,8 @@ namespace paxtor::registry {
 /// - Level 5 adds image 13, shares by capacity, and the command `balance_step` (R22).
 /// - Level 6 adds image 14, moves that a host may decline, and the count of its crashes (R22).
 /// - Level 7 keeps image 14. Keys that spell one id are one lock, and cannot be two singletons.
-///   An operator's rebalance can leave plain singletons alone (R22). Only its owner's node can erase
-///   an owned entry (F3).
+///   An operator's rebalance can leave plain singletons alone (R22). Only its owner's node can
+///   erase an owned entry (F3).
 inline constexpr std::uint64_t newest_level = 7;
 /// V1: a node has no session below this level. Lower levels only occur while an old log is applied,
 /// until the leader has raised the level.
