@@ -102,7 +102,7 @@ TEST_CASE("key: equal numbers are one key, and nothing is rounded") {
 TEST_CASE("key: a value of a JSON document, in C++, is the word that people type") {
   const three_nodes nodes;
   const auto values = nlohmann::json::parse(
-    R"(["text", "43", "1e5", "", " a b ", "x\"y\\z", "\u00e9\n", "True", "[ ]", 42, -7, 1.50,
+    R"(["text", "43", "1e5", "", " a b ", "x\"y\\z", "\u00e9\n", "True", "[ 7 ]", 42, -7, 1.50,
         [1.0], [1e2], 0, true, false, null, [], {}, [1, [2.0, "3"]], {"b": 1, "a": [null]}, [1e300],
         {"a": {"z": 0.1, "y": -0.0}}, [18446744073709551615]])");
   const auto holder = nodes.client("holder");
