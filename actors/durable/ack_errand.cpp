@@ -52,15 +52,15 @@ void ask_for_twin(const actors::message_post& post, const caf::actor_addr& agent
                   const std::string& type, std::function<void(result<std::optional<term>>)> done) {
   if (!has_other_spellings(name))
     return done(std::optional<term>{});
-  post.to_actor(
-    agent, caf::make_message(cluster_request{cluster_request::instance_of{name, type}}),
-    [name, done = std::move(done)](const caf::message& reply) {
-      if (!reply.match_elements<std::optional<singleton_report>>())
-        return done(problem_of_reply(reply));
-      const auto& twin = reply.get_as<std::optional<singleton_report>>(0);
-      done(twin && twin->name != name.text() ? std::optional{term::from_canonical(twin->name)}
-                                             : std::nullopt);
-    });
+  post.to_actor(agent, caf::make_message(cluster_request{cluster_request::instance_of{name, type}}),
+                [name, done = std::move(done)](const caf::message& reply) {
+                  if (!reply.match_elements<std::optional<singleton_report>>())
+                    return done(problem_of_reply(reply));
+                  const auto& twin = reply.get_as<std::optional<singleton_report>>(0);
+                  done(twin && twin->name != name.text()
+                         ? std::optional{term::from_canonical(twin->name)}
+                         : std::nullopt);
+                });
 }
 
 actors::message_post::reply_handler ack_errand::then(step next) {
