@@ -158,14 +158,19 @@ TEST_CASE("F3: a put waits until the log has the end of the owner before") {
   entry_world cluster;
   const local_actor_id old_owner{1};
   std::string text = "1";
+  auto name = key("w");
   SUBCASE("with the same value") {}
   SUBCASE("with another value") {
     text = "2";
   }
-  const registry::put next{{}, "workers", key("w"), text, 2};
+  SUBCASE("with another spelling") {
+    name = term::from_canonical(R"("\"w\"")");
+  }
+  const registry::put next{{}, "workers", name, text, 2};
   REQUIRE(cluster.at(0).claimants_of(next) == std::vector{old_owner});
   cluster.at(0).claimant_terminated(old_owner);
-  const auto id = cluster.put(0, 2, text);
+  const auto id = cluster.at(0).submit(cluster.now, next, {});
+  cluster.settle();
   // The report is lost once, so a put that only followed it would be first in the log.
   cluster.members[0].cut = true;
   cluster.exit(0, 1);

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/base/key_id.hpp"
 #include "libpaxtor/registry/replies.hpp"
 
 namespace paxtor::session {
@@ -16,23 +17,27 @@ bool has_changed_entry(const registry::answer& reply) {
 
 } // namespace
 
+auto owned_entries::claim_of(const bucket_and_key& name, local_actor_id actor) -> claim_on_id {
+  return {name.first, id_of_key(name.second.text()), actor, name.second.text()};
+}
+
 void owned_entries::claim(const registry::put& put) {
   const bucket_and_key name{put.bucket, put.key};
-  claims_by_key_.emplace(name, put.owning_actor());
+  claims_by_id_.insert(claim_of(name, put.owning_actor()));
   claims_by_actor_[put.owning_actor()].insert(name);
 }
 
 void owned_entries::drop_claim(const bucket_and_key& name, local_actor_id actor) {
-  if (claims_by_key_.erase({name, actor}) != 0)
+  if (claims_by_id_.erase(claim_of(name, actor)) != 0)
     claims_by_actor_.at(actor).erase(name);
 }
 
 std::vector<local_actor_id> owned_entries::claimants_of(const registry::put& put) const {
-  const bucket_and_key name{put.bucket, put.key};
+  const claim_on_id first{put.bucket, id_of_key(put.key.text())};
   std::vector<local_actor_id> result;
-  for (auto next = claims_by_key_.lower_bound({name, local_actor_id{}});
-       next != claims_by_key_.end() && next->first == name; ++next)
-    result.push_back(next->second);
+  for (auto next = claims_by_id_.lower_bound(first);
+       next != claims_by_id_.end() && next->bucket == first.bucket && next->id == first.id; ++next)
+    result.push_back(next->actor);
   return result;
 }
 
@@ -126,11 +131,11 @@ void owned_entries::on_end_logged(local_actor_id actor) {
     return;
   const auto names = claims_by_actor_.extract(actor);
   for (const auto& name : names.mapped())
-    claims_by_key_.erase({name, actor});
+    claims_by_id_.erase(claim_of(name, actor));
 }
 
 void owned_entries::restore_all() {
-  claims_by_key_.clear();
+  claims_by_id_.clear();
   claims_by_actor_.clear();
   ended_.clear();
   for (auto& [name, lost] : std::exchange(entries_, {}))

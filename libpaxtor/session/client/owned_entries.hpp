@@ -1,5 +1,6 @@
 #pragma once
 
+#include <compare>
 #include <map>
 #include <set>
 #include <string>
@@ -63,6 +64,17 @@ private:
     token since;
   };
 
+  /// R23: claims on two spellings of one id concern the same entry, so they sort by that id.
+  struct claim_on_id {
+    std::string bucket;
+    std::string id;
+    local_actor_id actor{};
+    std::string key{};
+
+    auto operator<=>(const claim_on_id&) const = default;
+  };
+
+  [[nodiscard]] static claim_on_id claim_of(const bucket_and_key& name, local_actor_id actor);
   [[nodiscard]] bool is_owner(const registry::put& put) const;
   /// Does nothing if `id` is a request of an actor.
   void finish_restore(request_id id, const registry::put& put, const registry::answer& reply);
@@ -75,7 +87,7 @@ private:
   /// Those of the present session.
   std::map<bucket_and_key, entry> entries_;
   /// Each claim is in both. The owner of each of `entries_` has one.
-  std::set<std::pair<bucket_and_key, local_actor_id>> claims_by_key_;
+  std::set<claim_on_id> claims_by_id_;
   std::map<local_actor_id, std::set<bucket_and_key>> claims_by_actor_;
   /// Claimants between the first step of their end and the second, and between that and the third.
   std::set<local_actor_id> terminated_;
