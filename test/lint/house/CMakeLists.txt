@@ -17,8 +17,12 @@ paxtor_house("every rule has a canary, the product none" "${here}/canaries.sh" "
 paxtor_house("no two messages have one type id" "${here}/type_numbers.py" "${PROJECT_SOURCE_DIR}")
 paxtor_house("pages quote what is compiled" "${here}/quotes.sh" "${PROJECT_SOURCE_DIR}")
 if(PAXTOR_BUILD_EXAMPLES AND PAXTOR_BUILD_TOOLS)
+  # Only CAF 0.17 reads the messages that these programs take up.
+  if(CAF_VERSION VERSION_GREATER_EQUAL 1)
+    set(unbuilt test/compat/stored)
+  endif()
   paxtor_house("every source is compiled" "${here}/built.sh" "${PROJECT_SOURCE_DIR}"
-               "${PROJECT_BINARY_DIR}/compile_commands.json")
+               "${PROJECT_BINARY_DIR}/compile_commands.json" ${unbuilt})
 endif()
 if(NOT PAXTOR_SANITIZE)
   paxtor_house("pure floors as compiled" "${here}/symbols.sh" $<TARGET_FILE:paxtor_core>)

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Every C++ source under ROOT is compiled by this build: a file that is not built proves nothing.
-# Usage: built.sh ROOT COMPILE_COMMANDS
+# Usage: built.sh ROOT COMPILE_COMMANDS [FOLDER]
+# FOLDER, below ROOT, has sources that this build cannot have.
 set -euo pipefail
 export LC_ALL=C
 root=${1:?usage: built.sh ROOT COMPILE_COMMANDS}
@@ -14,7 +15,7 @@ built=$({
 } | sort -u)
 # test/support/sanitizers is part of sanitized builds alone: see its page. One program is for CAF 1.x.
 wanted=$(cd "$root" && find "$PWD" \( -name '.?*' -o -path "$PWD/build*" -o -path "$PWD/test/support/sanitizers" \
-         -o -name '*_caf1.cpp' -o -path "$PWD/test/docs/programs/shop.cpp" \) \
+         -o -name '*_caf1.cpp' -o -path "$PWD/test/docs/programs/shop.cpp" -o -path "$PWD/${3:-build}" \) \
          -prune -o -name '*.cpp' -print | sort)
 missing=$(comm -23 <(echo "$wanted") <(echo "$built"))
 if [ -n "$missing" ] || [ -z "$wanted" ]; then
