@@ -87,7 +87,7 @@ TEST_CASE("running actor: CAF's threads name their actor, and other threads name
 }
 
 // A sanitizer sets its own signal stacks.
-#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
+#ifndef PAXTOR_SANITIZED
 TEST_CASE("running actor: under a limit of address space, a signal stack takes none") {
   rlimit before{};
   REQUIRE(::getrlimit(RLIMIT_AS, &before) == 0);
