@@ -25,6 +25,7 @@
 #include "libpaxtor/registry/effects.hpp"
 #include "libpaxtor/session/singleton/host_output.hpp"
 #include "libpaxtor/session/singleton/late_peers.hpp"
+#include "libpaxtor/session/singleton/work_survey.hpp"
 
 namespace paxtor::session {
 
@@ -56,30 +57,6 @@ struct singleton_times {
   duration min_backoff = std::chrono::milliseconds{100};
   duration max_backoff = std::chrono::seconds{30};
   duration idle_timeout{}; ///< zero: none
-};
-
-/// An instance's alarm, and the host's time of day. Both are in ms since 1970.
-struct alarm_reading {
-  std::uint64_t due_ms = 0; ///< 0: no alarm is set
-  std::uint64_t now_ms = 0;
-};
-
-/// What has ended with an instance.
-struct lost_work {
-  /// One-way messages from handles that it had not handled, and those that its children had not.
-  std::uint64_t messages = 0;
-  /// If it had not finished when it was asked to exit, it has lost more than its callers are told:
-  /// the work of its children, or a reply, lock or stream that it waited for.
-  bool own_work = false;
-};
-
-/// What a check has found in an instance and its children.
-enum class work_left : std::uint8_t {
-  none,
-  /// Messages that they have not got to yet. Also the answer while a check has no result.
-  backlog,
-  /// They wait for another actor, for example for its reply.
-  waiting,
 };
 
 /// Decides what happens to the singletons that the cluster has placed on one node. A *singleton*
@@ -369,7 +346,7 @@ private:
   void release(time_point now, singleton& hosted, peer_id peer);
   void ask_to_let_go(time_point now, peer_id peer);
 
-  // -- host_offers.cpp ----------------------------------------------------------------------------
+  // -- offers (R22) -------------------------------------------------------------------------------
   /// How long an offer lets callers wait for anything but the instance's own backlog.
   [[nodiscard]] duration offer_patience() const { return limits_.peer_timeout / 2; }
   void on_offer(time_point now, singleton& hosted, index offer, const std::string& cost);

@@ -12,6 +12,8 @@
 #include <caf/config.hpp>
 #include <caf/fwd.hpp>
 
+#include "libpaxtor/session/singleton/work_survey.hpp"
+
 namespace paxtor::net {
 
 /// Whether `self` has sent a request that is not answered yet. Only `self` may call it.
@@ -24,15 +26,8 @@ namespace paxtor::net {
 /// all messages before it, also those that an `.await` has put aside. Call it until it is true.
 [[nodiscard]] std::function<bool()> mark_mailbox(const caf::strong_actor_ptr& instance);
 
-/// The bits of what an actor has left to do. 0: nothing.
-using work_kinds = unsigned;
-namespace work_kind {
-inline constexpr work_kinds messages = 1;
-inline constexpr work_kinds skipped_messages = 2;
-inline constexpr work_kinds own_requests = 4;
-inline constexpr work_kinds streams = 8;
-inline constexpr work_kinds owed_replies = 16;
-} // namespace work_kind
+using session::work_kinds;
+namespace work_kind = session::work_kind;
 
 /// Lets `actor` tell, behind the messages in its mailbox, whether it has work left: skipped
 /// messages, a request or lock that it waits for, or an open stream. It is called as in `put_mark`.
