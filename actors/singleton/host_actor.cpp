@@ -59,7 +59,6 @@ host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_un
       durable_types_(durable_types(home_system())),
       durable_start_{std::move(node), {}, std::move(wall_clock)},
       host_(limits, names_of_types(durable_types_)),
-      own_messages_patience_(limits.move_timeout / 10),
       type_options_(net::type_facts<actor_type_options>(home_system())),
       lease_(std::move(lease)),
       mailboxes_(std::move(mailboxes)),
@@ -174,7 +173,7 @@ caf::behavior host_actor::make_behavior() {
       flush();
     },
     [this](surveyed_atom, caf::actor_id id, bool is_for_hand_over, int pass, net::work_kinds work) {
-      on_surveyed(local_actor_id{id}, is_for_hand_over, pass, work);
+      on_surveyed(local_actor_id{id}, {is_for_hand_over, pass, work});
       flush();
     },
     [this](retire_instance_atom, caf::actor_id id) {
@@ -364,16 +363,14 @@ void host_actor::carry_out(const session::host_output::load_state& output) {
 void host_actor::carry_out(const session::host_output::ask_to_exit& output) {
   const auto& running = instances_.at(output.instance);
   if (host_.is_offered(output.instance)) {
-    // An alarm may begin a job at any time, so this must come before the last look.
-    const auto cost = running.state->bar_jobs() ? cost_of_move(running) : job_runs_text;
-    if (!cost.empty())
+    if (const auto cost = cost_of_move(running, true); !cost.empty())
       return host_.on_cost(boot_now(), output.instance, cost);
   }
   if (output.requests_open)
     log_.warn("asking a singleton to end with work left, because its time is up",
               {{"name", output.name.text()},
                {"reason", to_string(output.reason)},
-               {"waits_for", describe_work(running)}});
+               {"waits_for", host_.describe_work(output.instance, reading_of(running))}});
   running.state->set_reason(output.reason);
   // The rest is for its last save.
   running.state->set_exit_patience(
@@ -502,8 +499,6 @@ void host_actor::carry_out(const session::host_output::ended& output) {
 void host_actor::carry_out(const session::host_output::declined& output) {
   if (const auto known = instances_.find(output.instance); known != instances_.end()) {
     known->second.state->allow_jobs();
-    known->second.own_messages_until.reset();
-    known->second.work = 0;
     log_.info("a move of the automatic rebalance is called off",
               {{"name", output.name.text()}, {"why", output.reason}});
   }

@@ -140,8 +140,6 @@ protected:
 private:
   using clock = std::chrono::steady_clock;
 
-  static constexpr const char* job_runs_text = "a job of it runs";
-
   /// How long an instance or a child has had work, and has given no sign of life.
   struct silence {
     /// The passes in a row that have found it so, and the first of them.
@@ -167,12 +165,6 @@ private:
     caf::strong_actor_ptr front{};
     /// Made with `front`, unless mailboxes have no limit.
     std::shared_ptr<net::mailbox_limit> limit{};
-    /// While a survey for its hand-over is under way: the round of the check that began it.
-    std::optional<std::uint32_t> surveyed_round{};
-    /// What the last of these surveys has found.
-    net::work_kinds work = 0;
-    /// Until then, the messages that it sends itself hold up its hand-over.
-    std::optional<time_point> own_messages_until{};
     bool durable = false;
     type_meter* meter = nullptr;
     /// The requests in `traffic` that `meter` has counted. A durable instance counts by itself.
@@ -227,19 +219,15 @@ private:
   // -- host_work.cpp -----------------------------------------------------------------------------
   void carry_out(const session::host_output::check_idle& output);
   void carry_out(const session::host_output::check_requests& output);
-  /// Asks the instance and its children whether they have work left. `on_surveyed` follows.
-  void survey(const instance& running, bool is_for_hand_over, int pass = 1);
-  void on_surveyed(local_actor_id id, bool is_for_hand_over, int pass, net::work_kinds work);
-  void report_activity(const instance& running, bool active);
-  /// Takes the result of a survey, and adds and removes what the instance's rule says.
-  [[nodiscard]] net::work_kinds work_that_counts(const instance& running,
-                                                 net::work_kinds found) const;
-  /// R22: what the instance would lose in a move, for people. Empty: nothing.
-  [[nodiscard]] std::string cost_of_move(const instance& running) const;
-  /// For people: that work, and what to do if it never ends.
-  [[nodiscard]] std::string describe_work(const instance& running) const;
-  /// Empty unless the singleton is being handed over.
-  [[nodiscard]] std::string describe_hand_over(const instance& running, const term& name) const;
+  /// Asks the instance and its children whether they have work left, if `host_` has ordered that.
+  /// `on_surveyed` follows.
+  void survey(const instance& running, const std::optional<session::survey_order>& order);
+  void on_surveyed(local_actor_id id, const session::survey_result& result);
+  /// It leaves out the fields that cost more to read.
+  [[nodiscard]] session::instance_reading reading_of(const instance& running) const;
+  /// R22: what the instance would lose in a move, for people. Empty: nothing. With `bars_jobs`, it
+  /// begins no job from now on, unless the move is called off.
+  [[nodiscard]] std::string cost_of_move(const instance& running, bool bars_jobs = false) const;
 
   // -- host_activity.cpp -------------------------------------------------------------------------
   /// The start of a singleton is timed from the first of these calls until `count_initialized`.
@@ -287,7 +275,6 @@ private:
   /// What all durable instances start with, beside their cells.
   durable_start durable_start_;
   session::host host_;
-  duration own_messages_patience_;
   const std::map<std::string, actor_type_options> type_options_;
   /// The latest overflow that no end of a singleton has told, and when it was reported.
   std::string late_overflow_;

@@ -104,7 +104,7 @@ void host_actor::look_for_stall(instance& running) {
   // Before the probe, which wakes the actor.
   const bool is_blocked = net::waits_for_message(running.actor);
   const bool has_work = !is_blocked || traffic.has_open_requests()
-                        || running.surveyed_round.has_value()
+                        || host_.is_surveyed(local_actor_id{running.actor->id()})
                         || (running.limit && running.limit->has_unhandled())
                         || (traffic.is_probing() && traffic.arrivals() > 0);
   if (has_work)
@@ -189,7 +189,8 @@ caf::result<std::string> host_actor::diagnose(const term& name, token grant) {
     return registry::encode(known);
   known.found.handlers = running->second.state->failed_handlers();
   known.found.problem = describe_stall(running->second);
-  if (const auto waits = describe_hand_over(running->second, name); !waits.empty())
+  if (const auto waits = host_.describe_hand_over(running->first, reading_of(running->second));
+      !waits.empty())
     known.found.problem += (known.found.problem.empty() ? "" : "; ") + waits;
   auto answer = [known, promise = make_response_promise()](const std::string& locks) mutable {
     auto& problem = known.found.problem;

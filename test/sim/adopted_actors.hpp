@@ -28,6 +28,7 @@ public:
                  std::function<void()> report);
   void process_ended();
 
+  [[nodiscard]] bool has_adopted(local_actor_id owner) const { return groups_.contains(owner); }
   /// Owners that have exited, and whose end is not reported yet.
   [[nodiscard]] std::size_t stopping() const { return reports_.size(); }
 

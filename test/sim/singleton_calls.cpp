@@ -1,4 +1,4 @@
-// Instances that call other singletons, and what a hand-over finds in them (R20).
+// Instances that call other singletons (R20).
 
 #include <algorithm>
 #include <chrono>
@@ -12,11 +12,8 @@ namespace paxtor::sim {
 using namespace std::chrono_literals;
 
 bool singleton_host::is_among(local_actor_id id, session::passage_for senders) const {
-  const auto found = instances_.find(id);
-  return found != instances_.end()
-         && (senders == session::passage_for::all_singletons
-             || host_.step_of(found->second.name, found->second.grant)
-                  != session::host::hand_over_step::none);
+  return instances_.contains(id)
+         && (senders == session::passage_for::all_singletons || host_.is_handed_over(id));
 }
 
 local_actor_id singleton_host::instance_named(const term& name) const {
@@ -57,23 +54,6 @@ void singleton_host::take_chain(process_number from, const letter& request) {
                 call(id, rest);
                 answer();
               });
-}
-
-void singleton_host::check_work(const session::host_output::check_requests& check) {
-  using enum session::work_left;
-  states_.return_waiters(check.instance);
-  const auto found = instances_.find(check.instance);
-  const auto work = found == instances_.end()                                      ? backlog
-                    : found->second.open_requests + found->second.own_requests > 0 ? waiting
-                                                                                   : none;
-  // As in production, the result may be out of date when the host gets it.
-  host_.on_requests_checked(node_.now(), check.instance, all_.how.calls ? backlog : work,
-                            check.round);
-  if (all_.how.calls)
-    home_.later(draw(random_, 0us, 2ms), [this, check, work] {
-      use(
-        [&](time_point now) { host_.on_requests_checked(now, check.instance, work, check.round); });
-    });
 }
 
 } // namespace paxtor::sim

@@ -194,23 +194,16 @@ void singleton_host::carry_out(const session::host_output::any& output) {
         home_.later(draw_around(random_, 2ms), [this, order = x.order] { spawn(order); });
       },
       [&](const out::load_state& x) { states_.load(x.name, x.grant, x.bytes); },
-      [&](const out::check_idle& x) {
-        if (!instances_.contains(x.instance)) // Only its children are left.
-          return host_.on_idle_checked(node_.now(), x.instance, true);
-        auto& running = instances_.at(x.instance);
-        const bool active = std::exchange(running.received, false)
-                            || running.open_requests + running.own_requests > 0
-                            || states_.is_busy(x.instance);
-        const session::alarm_reading alarm{states_.alarm_ms(x.instance), home_.wall_ms()};
-        checker_.alarm_read(x.instance, alarm);
-        host_.on_idle_checked(node_.now(), x.instance, active, alarm);
-      },
-      [&](const out::check_requests& x) {
-        if (host_.is_offered(x.instance) && random_.chance(10))
-          return host_.on_cost(node_.now(), x.instance, "a job has begun");
-        check_work(x);
-      },
+      [&](const out::check_idle& x) { check_idle(x); },
+      [&](const out::check_requests& x) { check_work(x); },
       [&](const out::ask_to_exit& x) {
+        if (host_.is_offered(x.instance)) {
+          if (const auto cost = session::cost_of_move(reading_of(x.instance)); !cost.empty())
+            return host_.on_cost(node_.now(), x.instance, cost);
+        }
+        if (x.requests_open && varies_work())
+          all_.note(x.instance.value, home_.name() + " singleton " + x.name.text() + " ends with "
+                                        + host_.describe_work(x.instance, reading_of(x.instance)));
         if (all_.deploys && x.requests_open)
           all_.judge.hear(
             wrong("deploy", "the hand-over of " + x.name.text() + " has used up its time"));
@@ -355,6 +348,8 @@ void singleton_host::spawn(const registry::start_singleton& order) {
     all_.exclusion.granted(all_.events.now(), "name " + name.text(), me(id), grant, !is_first));
   if (durable_types(home_.schema()).contains(order.spec.type))
     states_.begin(id, order);
+  else if (order.spec.type != calling_type) // The model does not wait for replies after an exit.
+    instances_.at(id).quits_when_ready = draw_work(25);
   if (!all_.calm && random_.chance(60))
     home_.later(draw_around(random_, all_.how.hold * 3), [this, id, failed = random_.chance(60)] {
       failed ? end(id, true, "its own end") : quit(id, "its own end");
@@ -439,7 +434,8 @@ void singleton_host::exit(local_actor_id id) {
   if (!instances_.contains(id))
     return;
   instances_.at(id).asked_to_exit = true;
-  if (!all_.calm && random_.chance(5))
+  // An offer waits for a durable instance without a limit, because a real one always quits.
+  if (!all_.calm && random_.chance(5) && !(states_.has(id) && host_.is_offered(id)))
     return; // It traps the exit message, and goes on.
   // A long save would use up the time of the hand-overs that wait for the next instance.
   const auto saves = random_.chance(20) && !all_.deploys ? all_.how.hold : duration{2ms};

@@ -4,6 +4,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -72,6 +73,7 @@ private:
     bool received = false;
     bool asked_to_exit = false;
     bool killed = false;
+    bool quits_when_ready = false;
   };
 
   /// Gives the host an input, and carries out its outputs.
@@ -92,7 +94,6 @@ private:
   [[nodiscard]] session::singleton_times draw_times();
   void take_message(process_number from, const letter& what);
   void take_chain(process_number from, const letter& request);
-  void check_work(const session::host_output::check_requests& check);
   void finish_request(process_number from, const letter& what, errc code);
   void exit(local_actor_id id);
   /// Ends the instance in good order.
@@ -100,6 +101,19 @@ private:
   void kill(local_actor_id id);
   void end(local_actor_id id, bool failed, const char* why) override;
   [[nodiscard]] claimant me(local_actor_id id) const;
+
+  // -- singleton_work.cpp -------------------------------------------------------------------------
+  /// In such runs, surveys take time, and instances have all kinds of work.
+  [[nodiscard]] bool varies_work() const { return all_.how.calls || all_.how.balance; }
+  /// Draws whether an instance has some work for a moment. Never true once the faults have ended.
+  [[nodiscard]] bool draw_work(unsigned percent);
+  [[nodiscard]] session::instance_reading reading_of(local_actor_id id);
+  void check_idle(const session::host_output::check_idle& check);
+  void check_work(const session::host_output::check_requests& check);
+  void survey(local_actor_id id, const std::optional<session::survey_order>& order);
+  /// The instance gets to its survey only after twice the move timeout.
+  void stall(local_actor_id id, const session::survey_result& result, time_point since);
+  void end_survey(local_actor_id id, const session::survey_result& result);
 
   sim_context& all_;
   process& home_;

@@ -122,7 +122,7 @@ struct session_left {
   bool told = false;
 };
 
-/// A singleton of this node moves to another one: session/singleton/host.hpp says how no
+/// A singleton of this node moves to another one: session/singleton/hand_over.hpp says how no
 /// message is lost. Its end is reported by singleton_exited, as any other.
 using notice =
   std::variant<completion, registry::start_singleton, name_moved, fence, session_up, session_down,

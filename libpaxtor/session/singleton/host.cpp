@@ -14,6 +14,10 @@ bool is_due_within(const alarm_reading& alarm, duration span) {
   return alarm.due_ms != 0 && alarm.due_ms <= alarm.now_ms + static_cast<std::uint64_t>(span_ms);
 }
 
+survey_order idle_survey_pass(int pass, const instance_reading& reading) {
+  return {.pass = pass, .asks_children = !reading.quits_when_ready, .counts_new_messages = true};
+}
+
 } // namespace
 
 // -- start, restart and end -----------------------------------------------------------------------
@@ -93,7 +97,8 @@ void host::on_spawned(time_point now, const term& name, token grant, local_actor
   hosted.times = times;
   hosted.instance = instance;
   hosted.spawned_at = hosted.active_at = now;
-  hosted.used = hosted.retires = hosted.has_ignored_exit = false;
+  hosted.used = hosted.retires = false;
+  hosted.hand_over.on_spawned();
   by_instance_.emplace(instance, hosted.number);
   if (hosted.first_instance.valid()) {
     output_.emplace_back(host_output::restarted{name, grant, hosted.failures, hosted.last_failure,
@@ -102,11 +107,11 @@ void host::on_spawned(time_point now, const term& name, token grant, local_actor
     report_start(hosted);
   }
   if (hosted.stopped)
-    output_.emplace_back(host_output::kill{name, instance, hosted.reason});
-  else if (hosted.step != hand_over_step::none)
+    output_.emplace_back(host_output::kill{name, instance, hosted.stop_cause});
+  else if (hosted.hand_over.is_under_way())
     continue_hand_over(now, hosted);
-  else if (leave_ && !leave_->hand_over_all_at)
-    begin_hand_over(now, hosted, stop_reason::drain, {.awaits_order = true});
+  else if (hand_over_limits_.hands_over_all())
+    begin_hand_over(now, hosted, {.reason = stop_reason::drain, .awaits_order = true});
   else if (hosted.state == phase::running)
     answer_waiting(now, hosted);
   make_room_if_full(now);
@@ -118,7 +123,7 @@ void host::on_initialized(time_point now, local_actor_id instance) {
     return;
   hosted->state = phase::running;
   report_start(*hosted);
-  if (!hosted->stopped && hosted->step == hand_over_step::none)
+  if (!hosted->stopped && !hosted->hand_over.is_under_way())
     answer_waiting(now, *hosted);
 }
 
@@ -146,13 +151,13 @@ void host::on_exited(time_point now, local_actor_id instance, bool failed,
   // An instance that has run for as long as the longest pause has recovered.
   if (now - hosted->spawned_at >= hosted->times.max_backoff)
     hosted->failures = 0;
-  if (const auto loss = describe_loss(*hosted, lost); !loss.empty())
+  if (const auto loss = hosted->hand_over.describe_loss(lost); !loss.empty())
     finish(now, *hosted, failed, std::string{ended_with_loss} + loss + " (" + reason + ")");
   else if (failed)
     fail(now, *hosted, reason);
-  else if (hosted->reason == stop_reason::idle)
+  else if (hosted->hand_over.reason() == stop_reason::idle)
     finish(now, *hosted, false, std::string{ended_idle});
-  else if (hosted->reason == stop_reason::retire)
+  else if (hosted->hand_over.reason() == stop_reason::retire)
     finish(now, *hosted, false, std::string{ended_retired});
   else
     finish(now, *hosted, false, reason);
@@ -165,12 +170,13 @@ void host::on_stop(time_point now, local_actor_id first_instance, stop_reason ca
     return;
   auto& hosted = all_.at(known->second);
   hosted.stopped = true;
-  hosted.reason = cause;
+  hosted.stop_cause = cause;
+  const auto unreported = hosted.hand_over.on_stop(cause);
   set_timer(hosted, std::nullopt);
   if (hosted.instance.valid())
     output_.emplace_back(host_output::kill{hosted.order.name, hosted.instance, cause});
-  else if (hosted.hand_over && hosted.hand_over->unreported)
-    finish(now, hosted, true, hosted.hand_over->unreported->reason);
+  else if (unreported)
+    finish(now, hosted, true, unreported->reason);
   else if (hosted.state == phase::backing_off)
     finish(now, hosted, true, reason);
   // Otherwise its next instance is being made, and `on_spawned` kills it.
@@ -178,7 +184,7 @@ void host::on_stop(time_point now, local_actor_id first_instance, stop_reason ca
 
 void host::fail(time_point now, singleton& hosted, const std::string& reason) {
   const bool restarts = hosted.order.spec.restart == registry::restart_policy::on_failure
-                        && hosted.first_instance.valid() && hosted.step == hand_over_step::none
+                        && hosted.first_instance.valid() && !hosted.hand_over.is_under_way()
                         && (!hosted.stopped || canary("STOPPED_RESTARTS"));
   if (!restarts) {
     finish(now, hosted, true, reason);
@@ -202,19 +208,16 @@ void host::finish(time_point now, singleton& hosted, bool failed, std::string re
     release(now, hosted, hosted.holders.begin()->first);
   set_timer(hosted, std::nullopt);
   take_passage_requests(hosted);
-  const auto& order = hosted.order;
-  if (hosted.hand_over && hosted.hand_over->awaits_order && !hosted.stopped) {
-    hosted.step = hand_over_step::exiting;
-    hosted.hand_over->unreported = {order.name, order.grant, failed, std::move(reason)};
+  if (!hosted.hand_over.may_report(failed, reason))
     return;
-  }
+  const auto& order = hosted.order;
   if (hosted.first_instance.valid())
     output_.emplace_back(host_output::ended{order.name, order.grant, failed, std::move(reason)});
   else
     output_.emplace_back(host_output::start_failed{order.name, order.grant, std::move(reason)});
   by_first_instance_.erase(hosted.first_instance);
   by_name_.erase({order.name, order.grant});
-  leaving_ -= hosted.step != hand_over_step::none ? 1 : 0;
+  leaving_ -= hosted.hand_over.is_under_way() ? 1 : 0;
   all_.erase(std::uint64_t{hosted.number});
   makes_room_ = makes_room_ && lacks_room();
 }
@@ -230,13 +233,13 @@ void host::on_handle_request(time_point now, peer_id peer, std::uint64_t questio
     early_.emplace(std::pair{name, grant}, handle_request{peer, question});
     return;
   }
-  if (hosted == nullptr || hosted->is_orphan || hosted->step != hand_over_step::none) { // I58
+  if (hosted == nullptr || hosted->is_orphan || hosted->hand_over.is_under_way()) { // I58
     if (hosted != nullptr && hosted->instance.valid() && canary("MOVING_HANDLE_IS_GIVEN"))
       output_.emplace_back(host_output::give_handle{peer, question, hosted->instance});
     else
       output_.emplace_back(host_output::deny_handle{peer, question});
     // Its answer shows when the denial has reached it: see `on_late_answer`.
-    if (hosted != nullptr && hosted->is_offered()) {
+    if (hosted != nullptr && hosted->hand_over.is_offered()) {
       late_.on_asked(now, peer, name, grant);
       output_.emplace_back(host_output::ask_to_let_go{peer, name, grant});
     }
@@ -281,20 +284,20 @@ void host::on_retire(time_point now, local_actor_id instance) {
   if (hosted == nullptr || hosted->stopped)
     return;
   hosted->retires = true; // A hand-over that is under way may be called off.
-  if (hosted->step == hand_over_step::none && hosted->state != phase::initializing)
+  if (!hosted->hand_over.is_under_way() && hosted->state != phase::initializing)
     plan_passivation(now, *hosted);
 }
 
 void host::on_idle_checked(time_point now, local_actor_id instance, bool active,
                            const alarm_reading& alarm) {
   auto* hosted = find(instance);
-  if (hosted == nullptr || hosted->step != hand_over_step::none || hosted->stopped)
+  if (hosted == nullptr || hosted->hand_over.is_under_way() || hosted->stopped)
     return;
   const auto idle = idle_timeout_of(*hosted);
   if (active || (is_due_within(alarm, idle) && !canary("PASSIVATES_BEFORE_ALARM")))
     hosted->active_at = now;
   if (!hosted->retires && hosted->may_passivate && now - hosted->active_at >= idle)
-    begin_hand_over(now, *hosted, stop_reason::idle, {});
+    begin_hand_over(now, *hosted, {.reason = stop_reason::idle});
   else
     plan_passivation(now, *hosted);
 }
@@ -355,7 +358,7 @@ void host::plan_passivation(time_point now, singleton& hosted) {
     hosted.used ? hosted.spawned_at : hosted.spawned_at + shortened(limits_.peer_timeout);
   const auto idle = idle_timeout_of(hosted);
   if (hosted.retires && earliest <= now)
-    begin_hand_over(now, hosted, stop_reason::retire, {});
+    begin_hand_over(now, hosted, {.reason = stop_reason::retire});
   else if (hosted.retires)
     set_timer(hosted, earliest);
   else if (idle > duration::zero())
@@ -363,11 +366,52 @@ void host::plan_passivation(time_point now, singleton& hosted) {
               std::max(earliest, std::min(hosted.active_at + idle, now + check_interval(idle))));
 }
 
-// -- time -----------------------------------------------------------------------------------------
+// -- checks ---------------------------------------------------------------------------------------
 
-duration host::check_interval(duration span) {
-  return std::max<duration>(span / 4, std::chrono::milliseconds{1});
+std::optional<survey_order> host::on_idle_read(time_point now, const host_output::check_idle& check,
+                                               bool active, const instance_reading& reading) {
+  // A survey wakes the actors, so only the check that would passivate them makes one.
+  if (!active && check.is_last && !reading.quits_when_ready)
+    return idle_survey_pass(1, reading);
+  on_idle_checked(now, check.instance, active || reading.awaits_replies, reading.alarm);
+  return std::nullopt;
 }
+
+std::optional<survey_order> host::on_work_read(time_point now,
+                                               const host_output::check_requests& check,
+                                               const instance_reading& reading) {
+  auto* hosted = find(check.instance);
+  if (hosted == nullptr)
+    return std::nullopt;
+  const auto found = hosted->hand_over.on_read(now, hand_over_limits_, check.round, reading);
+  if (found.cost.empty())
+    on_requests_checked(now, check.instance, found.work, found.round);
+  else
+    on_cost(now, check.instance, found.cost);
+  return found.survey;
+}
+
+std::optional<survey_order> host::on_surveyed(time_point now, local_actor_id instance,
+                                              const survey_result& result,
+                                              const instance_reading& reading) {
+  auto* hosted = find(instance);
+  if (hosted == nullptr)
+    return std::nullopt;
+  if (needs_another_pass(result, reading))
+    return result.is_for_hand_over ? hosted->hand_over.survey_pass(now, result.pass + 1, reading)
+                                   : idle_survey_pass(result.pass + 1, reading);
+  if (result.is_for_hand_over) {
+    const auto found = hosted->hand_over.on_surveyed(result.found, reading);
+    on_requests_checked(now, instance, found.work, found.round);
+  } else {
+    const bool active = work_that_counts(result.found, reading) != 0 || reading.has_new_message
+                        || reading.awaits_replies;
+    on_idle_checked(now, instance, active, reading.alarm);
+  }
+  return std::nullopt;
+}
+
+// -- time -----------------------------------------------------------------------------------------
 
 void host::set_timer(singleton& hosted, std::optional<time_point> due) {
   if (hosted.due)
@@ -380,7 +424,7 @@ void host::set_timer(singleton& hosted, std::optional<time_point> due) {
 void host::tick(time_point now) {
   if (early_until_ <= now)
     deny_early_requests();
-  if (leave_ && leave_->hand_over_all_at && *leave_->hand_over_all_at <= now)
+  if (hand_over_limits_.take_hand_over_all(now))
     hand_over_all(now);
   for (auto left = limits_.timers_at_once;
        left > 0 && !timers_.empty() && timers_.begin()->first <= now; --left) {
@@ -391,35 +435,18 @@ void host::tick(time_point now) {
 }
 
 void host::on_timer(time_point now, singleton& hosted) {
-  switch (hosted.step) {
-    case hand_over_step::none:
-      if (hosted.state == phase::backing_off) {
-        start_instance(hosted);
-      } else if (hosted.retires) {
-        plan_passivation(now, hosted);
-      } else {
-        hosted.may_passivate = now - hosted.active_at >= idle_timeout_of(hosted);
-        if (hosted.may_passivate && awaits_probe(now, hosted))
-          hosted.may_passivate = false;
-        else
-          output_.emplace_back(host_output::check_idle{hosted.instance, hosted.may_passivate});
-      }
-      return;
-    case hand_over_step::letting_go:
-      time_out_holders(now, hosted);
-      return;
-    case hand_over_step::answering:
-      output_.emplace_back(host_output::check_requests{hosted.instance, hosted.hand_over->round});
-      return;
-    case hand_over_step::exiting:
-      if (hosted.is_offered() && !canary("OFFER_KILLS")) {
-        output_.emplace_back(host_output::check_requests{hosted.instance, hosted.hand_over->round});
-        return;
-      }
-      hosted.hand_over->is_overdue = true;
-      output_.emplace_back(
-        host_output::kill{hosted.order.name, hosted.instance, hosted.reason, true});
-      return;
+  if (hosted.hand_over.is_under_way()) {
+    on_hand_over_timer(now, hosted);
+  } else if (hosted.state == phase::backing_off) {
+    start_instance(hosted);
+  } else if (hosted.retires) {
+    plan_passivation(now, hosted);
+  } else {
+    hosted.may_passivate = now - hosted.active_at >= idle_timeout_of(hosted);
+    if (hosted.may_passivate && awaits_probe(now, hosted))
+      hosted.may_passivate = false;
+    else
+      output_.emplace_back(host_output::check_idle{hosted.instance, hosted.may_passivate});
   }
 }
 
@@ -427,10 +454,7 @@ std::optional<time_point> host::next_wake() const {
   auto due = timers_.empty() ? time_point::max() : timers_.begin()->first;
   if (!early_.empty())
     due = std::min(due, early_until_);
-  if (leave_ && leave_->hand_over_all_at)
-    due = std::min(due, *leave_->hand_over_all_at);
-  if (lease_short_at_)
-    due = std::min(due, *lease_short_at_);
+  due = std::min(due, hand_over_limits_.next_wake());
   return due != time_point::max() ? std::optional{due} : std::nullopt;
 }
 
@@ -451,6 +475,11 @@ auto host::find(local_actor_id instance) -> singleton* {
   return known != by_instance_.end() ? &all_.at(known->second) : nullptr;
 }
 
+auto host::find(local_actor_id instance) const -> const singleton* {
+  const auto known = by_instance_.find(instance);
+  return known != by_instance_.end() ? &all_.at(known->second) : nullptr;
+}
+
 local_actor_id host::instance_of(const term& name, token grant) const {
   const auto* hosted = find(name, grant);
   return hosted != nullptr ? hosted->instance : local_actor_id{};
@@ -466,15 +495,10 @@ std::optional<singleton_failures> host::failures_of(time_point now, const term& 
     return result;
   result.in_a_row = hosted->failures;
   result.last = hosted->last_failure;
-  if (hosted->state == phase::backing_off && hosted->step == hand_over_step::none)
+  if (hosted->state == phase::backing_off && !hosted->hand_over.is_under_way())
     result.restart_in = std::chrono::duration_cast<std::chrono::milliseconds>(
       std::max(hosted->due.value_or(now) - now, duration::zero()));
   return result;
-}
-
-auto host::step_of(const term& name, token grant) const -> hand_over_step {
-  const auto* hosted = find(name, grant);
-  return hosted != nullptr ? hosted->step : hand_over_step::none;
 }
 
 bool host::empty() const {

@@ -8,11 +8,9 @@
 #include <cstdint>
 #include <deque>
 #include <map>
-#include <memory>
 #include <optional>
 #include <set>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -23,6 +21,7 @@
 #include "libpaxtor/base/term.hpp"
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/registry/effects.hpp"
+#include "libpaxtor/session/singleton/hand_over.hpp"
 #include "libpaxtor/session/singleton/host_output.hpp"
 #include "libpaxtor/session/singleton/late_peers.hpp"
 #include "libpaxtor/session/singleton/work_survey.hpp"
@@ -68,21 +67,13 @@ struct singleton_times {
 /// **State.** An instance of a durable type begins with its cell (C2). The host loads the cell if
 /// the start order lacks it, and before each restart.
 ///
-/// **Hand-over.** An order, an idle timeout or `on_retire` ends a singleton without loss:
-/// 1. Every peer that got its handle is asked to let go. A peer answers over the link that its
-///    messages took, so they are all in the instance's mailbox by then.
-/// 2. The host waits until the instance and its children have no work left. That work may need a
-///    request that a peer holds back, so the host opens passages (R20), and then repeats step 1.
-/// 3. The instance is asked to exit, and is killed if it takes too long.
-/// If work is lost all the same, the reason of the end begins with `ended_with_loss`.
+/// **Hand-over.** An order, an offer, an idle timeout or `on_retire` ends a singleton without loss.
+/// hand_over.hpp has the steps and the rules. If work is lost all the same, the reason of the end
+/// begins with `ended_with_loss`.
 ///
-/// **Passivation** is never urgent, so it gives up on no peer, and on no backlog that moves on.
-/// Callers wait meanwhile. Therefore an idle instance runs on until each of its peers has answered
-/// a recent probe. If a slow link had messages for it, those have arrived, and it is not idle.
-///
-/// **An offer** (R22) is a hand-over that must cost nothing. It waits for a backlog, however long.
-/// Where another hand-over would give up on a peer, on work or on the instance, this one is *called
-/// off*: the instance serves on, and the log tells the peers so.
+/// **Passivation** gives up on no peer, and callers wait meanwhile. Therefore an idle instance runs
+/// on until each of its peers has answered a recent probe. If a slow link had messages for it,
+/// those have arrived, and it is not idle.
 ///
 /// **Room.** A host that is full shortens all idle timeouts until a tenth of its capacity is free.
 /// Otherwise alarms and callers would wait for instances that have nothing to do.
@@ -97,7 +88,9 @@ struct singleton_times {
 class host {
 public:
   explicit host(host_limits limits = {}, std::set<std::string> durable_types = {})
-      : limits_(limits), durable_types_(std::move(durable_types)) {}
+      : limits_(limits),
+        hand_over_limits_(limits.peer_timeout, limits.move_timeout, limits.lease),
+        durable_types_(std::move(durable_types)) {}
 
   // -- from the node's agent; orders may be repeated (R4) -----------------------------------------
   void on_start(const registry::start_singleton& order);
@@ -115,12 +108,12 @@ public:
   void on_session_over();
   /// The node drains itself, and kills what is left after `grace`. Every instance is asked to exit
   /// before the last quarter of that time, also one that the cluster does not move.
-  void on_leaving(time_point now, duration grace);
+  void on_leaving(time_point now, duration grace) { hand_over_limits_.on_leaving(now, grace); }
   /// The instances are killed after `left` unless the lease is renewed. If the voters stop along
   /// with this node, that comes long before the end of its grace period. So a host that leaves
   /// hands over all singletons in the last third of its lease. One with work left gets its exit
   /// message only in the last tenth, because the voters may come back. Call it before each `tick`.
-  void on_lease(time_point now, duration left);
+  void on_lease(time_point now, duration left) { hand_over_limits_.on_lease(now, left); }
 
   // -- from instances -----------------------------------------------------------------------------
   /// REQUIRES: each `spawn` is answered once, by one of these two.
@@ -149,6 +142,19 @@ public:
   /// A move has got a cost, as in `on_hand_over`. It calls off an offer, and nothing else.
   void on_cost(time_point now, local_actor_id instance, const std::string& cost);
 
+  // -- checks; the driver begins the survey that they return --------------------------------------
+  /// `active`: the instance has had a message since the last check, or is busy.
+  [[nodiscard]] std::optional<survey_order> on_idle_read(time_point now,
+                                                         const host_output::check_idle& check,
+                                                         bool active,
+                                                         const instance_reading& reading);
+  [[nodiscard]] std::optional<survey_order> on_work_read(time_point now,
+                                                         const host_output::check_requests& check,
+                                                         const instance_reading& reading);
+  [[nodiscard]] std::optional<survey_order> on_surveyed(time_point now, local_actor_id instance,
+                                                        const survey_result& result,
+                                                        const instance_reading& reading);
+
   // -- from peers ---------------------------------------------------------------------------------
   /// Answered once, by `give_handle` or `deny_handle`, unless the peer is gone before. R18: the
   /// request may come before the start order.
@@ -173,13 +179,16 @@ public:
   /// nullopt: the singleton is not here.
   [[nodiscard]] std::optional<singleton_failures> failures_of(time_point now, const term& name,
                                                               token grant) const;
-  enum class hand_over_step : std::uint8_t { none, letting_go, answering, exiting };
-  [[nodiscard]] hand_over_step step_of(const term& name, token grant) const;
+  [[nodiscard]] bool is_handed_over(local_actor_id instance) const;
   [[nodiscard]] bool is_offered(local_actor_id instance) const;
-  /// It has been sent its exit message. Until it has got to that, a check must report a backlog.
-  [[nodiscard]] bool awaits_offered_exit(local_actor_id instance) const;
-  /// R20: a handle holds back a singleton's request to this instance.
-  [[nodiscard]] bool is_called_back(local_actor_id instance) const;
+  /// A survey for a hand-over is under way.
+  [[nodiscard]] bool is_surveyed(local_actor_id instance) const;
+  /// For people: the work that holds up its hand-over, and what to do if it never ends.
+  [[nodiscard]] std::string describe_work(local_actor_id instance,
+                                          const instance_reading& reading) const;
+  /// For people: what its hand-over waits for. Empty: it has none.
+  [[nodiscard]] std::string describe_hand_over(local_actor_id instance,
+                                               const instance_reading& reading) const;
   /// Singletons that have started and not ended.
   [[nodiscard]] std::size_t size() const { return by_first_instance_.size(); }
   /// R6: nothing is kept of any singleton or peer.
@@ -187,46 +196,6 @@ public:
 
 private:
   enum class phase : std::uint8_t { spawning, initializing, running, terminating, backing_off };
-
-  static constexpr std::string_view silent_caller_text = "the node of a caller does not answer";
-  static constexpr std::string_view ignores_exit_text = "it did not quit at its exit message";
-
-  /// What a singleton needs only for its hand-over. A host may have a million that stay.
-  struct hand_over_state {
-    time_point began_at{};
-    /// If valid(), the entry that has offered this move.
-    index offer{};
-    /// The move timeout counts from then: its peers have let go, or a passage for all has closed.
-    std::optional<time_point> released_at{};
-    duration round_trip{};
-    /// When its handles were last closed or opened.
-    time_point changed_at{};
-    std::optional<passage_plan> passages{};
-    std::uint32_t round = 0;
-    /// It had no work left when it was asked to exit.
-    bool is_finished = false;
-    /// It was killed at the move timeout.
-    bool is_overdue = false;
-    bool has_silent_peer = false;
-    /// A check has found that the instance has got through its backlog.
-    bool is_past_backlog = false;
-    /// The first node whose handle has overflowed.
-    std::string overflowed_node{};
-    /// The node's leave has begun it. The cluster would take its end for the singleton's own, and
-    /// would not start it elsewhere. So the report waits for an order, or for the leave.
-    bool awaits_order = false;
-    std::optional<host_output::ended> unreported{};
-  };
-
-  /// The times of `on_leaving`, in their order.
-  struct leave_times {
-    /// Reset once the singletons without an order have begun their hand-overs.
-    std::optional<time_point> hand_over_all_at;
-    time_point exit_at;
-    /// A passage may close only at `exit_at`, so peers get a little longer.
-    time_point let_go_by;
-    time_point kill_at;
-  };
 
   struct handle_request {
     peer_id peer;
@@ -239,7 +208,7 @@ private:
     singleton_times times;
     phase state = phase::spawning;
     local_actor_id first_instance;
-    /// Its one timer. `state` and `step` say what it is for.
+    /// Its one timer. `state` and `hand_over` say what it is for.
     std::optional<time_point> due;
 
     local_actor_id instance;
@@ -252,20 +221,15 @@ private:
     bool may_passivate = false;
     bool retires = false;
     bool is_in_spare_room = false;
-    bool has_ignored_exit = false;
-    /// The `round` with which its next hand-over begins.
-    std::uint32_t first_round = 0;
 
     std::uint64_t failures = 0;
     std::string last_failure;
     duration pause{};
 
-    hand_over_step step = hand_over_step::none;
-    stop_reason reason = stop_reason::none;
-    /// Null while `step` is none.
-    std::unique_ptr<hand_over_state> hand_over;
+    session::hand_over hand_over;
     /// F1: it is killed, and is not restarted.
     bool stopped = false;
+    stop_reason stop_cause = stop_reason::none;
     /// Its session has ended before its first instance was made.
     bool is_orphan = false;
 
@@ -276,10 +240,7 @@ private:
 
     /// Its instance runs, and nobody has asked for its end.
     [[nodiscard]] bool is_serving() const {
-      return state == phase::running && step == hand_over_step::none && !stopped && !retires;
-    }
-    [[nodiscard]] bool is_offered() const {
-      return hand_over && hand_over->offer.valid() && !stopped;
+      return state == phase::running && !hand_over.is_under_way() && !stopped && !retires;
     }
   };
 
@@ -299,9 +260,7 @@ private:
   [[nodiscard]] singleton* find(const term& name, token grant);
   [[nodiscard]] const singleton* find(const term& name, token grant) const;
   [[nodiscard]] singleton* find(local_actor_id instance);
-  /// The time until the next check of an instance: a quarter of `span`, so that the host is late by
-  /// at most that much.
-  [[nodiscard]] static duration check_interval(duration span);
+  [[nodiscard]] const singleton* find(local_actor_id instance) const;
   void set_timer(singleton& hosted, std::optional<time_point> due);
   void on_timer(time_point now, singleton& hosted);
 
@@ -309,8 +268,6 @@ private:
   void start_instance(singleton& hosted);
   /// Tells the agent of the first instance, unless it knows already or there is none.
   void report_start(singleton& hosted);
-  /// Empty unless a hand-over has lost something.
-  [[nodiscard]] static std::string describe_loss(const singleton& hosted, const lost_work& lost);
   /// Every failure passes here. Either the singleton backs off, or it ends.
   void fail(time_point now, singleton& hosted, const std::string& reason);
   /// Every end passes here. Destroys `hosted`, unless its report awaits an order.
@@ -332,31 +289,25 @@ private:
   /// Sets the timer for the next idle check, or retires the instance.
   void plan_passivation(time_point now, singleton& hosted);
 
-  /// These four may destroy `hosted`.
-  void begin_hand_over(time_point now, singleton& hosted, stop_reason reason,
-                       hand_over_state state);
-  void close_handles(time_point now, singleton& hosted);
+  // -- host_hand_over.cpp -------------------------------------------------------------------------
+  /// These five may destroy `hosted`.
+  void begin_hand_over(time_point now, singleton& hosted, const hand_over::origin& from);
+  void carry_out(time_point now, singleton& hosted, const hand_over::decision& decision);
+  void close_handles(time_point now, singleton& hosted, const hand_over::close_handles& decision);
   void continue_hand_over(time_point now, singleton& hosted);
-  void time_out_holders(time_point now, singleton& hosted);
-  void open_passages(time_point now, singleton& hosted);
-  void ask_to_exit(time_point now, singleton& hosted, bool is_finished);
+  void on_hand_over_timer(time_point now, singleton& hosted);
+  void open_passages(singleton& hosted, passage_for senders);
   void hand_over_all(time_point now);
   /// The peers that wait for a passage to it. It forgets them.
   std::set<peer_id> take_passage_requests(const singleton& hosted);
   void release(time_point now, singleton& hosted, peer_id peer);
   void ask_to_let_go(time_point now, peer_id peer);
-
-  // -- offers (R22) -------------------------------------------------------------------------------
-  /// How long an offer lets callers wait for anything but the instance's own backlog.
-  [[nodiscard]] duration offer_patience() const { return limits_.peer_timeout / 2; }
   void on_offer(time_point now, singleton& hosted, index offer, const std::string& cost);
-  void call_off(time_point now, singleton& hosted, std::string_view why);
-  /// Makes an ordinary hand-over of an offer.
-  void insist(time_point now, singleton& hosted);
-  void on_exit_checked(time_point now, singleton& hosted, bool has_taken_exit);
+  void call_off(time_point now, singleton& hosted, const hand_over::call_off& decision);
   void on_late_answer(const term& name, token grant);
 
   host_limits limits_;
+  hand_over_limits hand_over_limits_;
   std::set<std::string> durable_types_;
   std::map<std::uint64_t, singleton> all_;
   std::uint64_t last_number_ = 0;
@@ -368,11 +319,6 @@ private:
   late_peers late_;
   /// By the singleton's number. A request may come before the order to hand over.
   std::map<std::uint64_t, std::set<peer_id>> passage_requests_;
-  std::optional<leave_times> leave_;
-  /// The times of the grace period, while a short lease has replaced them in `leave_`.
-  std::optional<leave_times> full_leave_;
-  /// The last third of the lease begins then, unless it is renewed.
-  std::optional<time_point> lease_short_at_;
   /// Requests for tokens above those of all start orders so far, and when they are denied.
   std::multimap<std::pair<term, token>, handle_request> early_;
   time_point early_until_;

@@ -53,7 +53,7 @@ struct load_state {
 };
 
 /// Has the instance had a message since the last check, or has it work left? When is its alarm?
-/// The driver answers with `on_idle_checked`.
+/// The driver answers with `on_idle_read`, or with `on_idle_checked` if it knows.
 struct check_idle {
   local_actor_id instance;
   /// The idle timeout is over, so the instance is passivated unless this check finds work.
@@ -61,7 +61,7 @@ struct check_idle {
 };
 
 /// Has the instance requests that it has not answered, or other work? The driver answers with
-/// `on_requests_checked`, and may answer again when it knows more.
+/// `on_work_read`, or with `on_requests_checked` if it knows.
 struct check_requests {
   local_actor_id instance;
   /// Counts the passages that have closed. The answer repeats the number that its check began with.
