@@ -1,0 +1,281 @@
+// session::hand_over alone: each cell of its table, and how a check finds work.
+
+#include "libpaxtor/session/singleton/hand_over.hpp"
+
+#include <array>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include <doctest/doctest.h>
+
+namespace hand_over_table_test {
+
+using namespace paxtor;
+using namespace std::chrono_literals;
+using session::hand_over;
+using session::hand_over_kind;
+using session::hand_over_obstacle;
+using session::instance_reading;
+using session::work_left;
+using reaction = session::hand_over_rule::reaction;
+namespace work_kind = session::work_kind;
+
+namespace {
+
+constexpr std::array all_kinds{hand_over_kind::move, hand_over_kind::drain,
+                               hand_over_kind::passivation, hand_over_kind::offer};
+
+hand_over::origin origin_of(hand_over_kind kind) {
+  switch (kind) {
+    case hand_over_kind::move:
+      break;
+    case hand_over_kind::drain:
+      return {.reason = stop_reason::drain};
+    case hand_over_kind::passivation:
+      return {.reason = stop_reason::idle};
+    case hand_over_kind::offer:
+      return {.reason = stop_reason::move, .offer = paxtor::index{20}};
+  }
+  return {.reason = stop_reason::move};
+}
+
+/// What a hand-over has done at an obstacle, and when. `wait`: nothing, for an hour.
+struct outcome {
+  reaction then;
+  duration after{};
+};
+
+/// Plays the host of one singleton, whose hand-over has just begun.
+struct trial {
+  const time_point began{1h};
+  time_point now = began;
+  session::hand_over_limits limits{5s, 30s, 9s};
+  hand_over subject;
+  hand_over::decision last;
+
+  explicit trial(hand_over_kind kind) : last(subject.begin(now, limits, origin_of(kind))) {}
+
+  std::uint32_t release() {
+    last = subject.on_released(now, 1);
+    return std::get<hand_over::check_work>(last).round;
+  }
+
+  void check(work_left work, std::uint32_t round = 0) {
+    last = subject.on_checked(now, limits, work, round, false);
+  }
+
+  hand_over::finding read(const instance_reading& reading = {}, std::uint32_t round = 0) {
+    return subject.on_read(now, limits, round, reading);
+  }
+
+  /// Answers each decision as if the obstacle stayed for ever.
+  outcome meet(hand_over_obstacle obstacle) {
+    std::vector<hand_over::awaited_peer> peers;
+    if (obstacle == hand_over_obstacle::silent_peer)
+      peers.push_back({session::peer_id{1}, began});
+    else
+      release();
+    const bool ignores_exit = obstacle == hand_over_obstacle::ignored_exit;
+    while (now - began < 1h) {
+      if (const auto* asked = std::get_if<hand_over::check_work>(&last)) {
+        check(work_at(obstacle), asked->round);
+      } else if (const auto then = reaction_of_last(ignores_exit)) {
+        return {*then, now - began};
+      } else {
+        const auto wake_at = wake_of_last();
+        if (obstacle == hand_over_obstacle::stall && stalls_before(wake_at))
+          continue;
+        now = wake_at;
+        last = subject.on_timer(now, limits, peers);
+      }
+    }
+    return {reaction::wait};
+  }
+
+private:
+  static work_left work_at(hand_over_obstacle obstacle) {
+    if (obstacle == hand_over_obstacle::ignored_exit)
+      return work_left::none;
+    return obstacle == hand_over_obstacle::work_left ? work_left::waiting : work_left::backlog;
+  }
+
+  [[nodiscard]] std::optional<reaction> reaction_of_last(bool ignores_exit) const {
+    if (std::holds_alternative<hand_over::call_off>(last))
+      return reaction::call_off;
+    if (std::holds_alternative<hand_over::kill_instance>(last))
+      return reaction::kill;
+    if (std::holds_alternative<hand_over::give_up_peers>(last)
+        || (std::holds_alternative<hand_over::send_exit>(last) && !ignores_exit))
+      return reaction::go_on;
+    return std::nullopt;
+  }
+
+  [[nodiscard]] time_point wake_of_last() const {
+    if (const auto* closed = std::get_if<hand_over::close_handles>(&last))
+      return closed->wake_at;
+    if (const auto* sent = std::get_if<hand_over::send_exit>(&last))
+      return sent->wake_at.value_or(time_point::max());
+    return std::get<hand_over::keep_waiting>(last).wake_at;
+  }
+
+  /// Reports the stall at each full second, as the host does. True: that has led to a decision.
+  bool stalls_before(time_point end) {
+    for (auto next = began + std::chrono::floor<std::chrono::seconds>(now - began) + 1s;
+         next <= end; next += 1s) {
+      now = next;
+      last = subject.on_stalled(now, limits, began, true);
+      if (!std::holds_alternative<hand_over::no_change>(last))
+        return true;
+    }
+    return false;
+  }
+};
+
+/// `expected` has the order of `all_kinds`.
+void check_row(hand_over_obstacle obstacle, const std::array<outcome, 4>& expected,
+               std::optional<duration> grace = std::nullopt) {
+  for (std::size_t column = 0; column < all_kinds.size(); ++column) {
+    CAPTURE(column);
+    trial host{all_kinds.at(column)};
+    CHECK((host.subject.kind() == all_kinds.at(column)));
+    if (grace)
+      host.limits.on_leaving(host.now, *grace);
+    const auto found = host.meet(obstacle);
+    CHECK((found.then == expected.at(column).then));
+    CHECK(found.after.count() == expected.at(column).after.count());
+    CHECK(host.subject.is_under_way() == (found.then != reaction::call_off));
+  }
+}
+
+} // namespace
+
+TEST_CASE("hand-over table: a silent peer") {
+  using enum reaction;
+  check_row(hand_over_obstacle::silent_peer,
+            {{{go_on, 5s}, {go_on, 5s}, {wait}, {call_off, 2500ms}}});
+}
+
+TEST_CASE("hand-over table: a backlog") {
+  using enum reaction;
+  check_row(hand_over_obstacle::backlog, {{{go_on, 15s}, {go_on, 15s}, {wait}, {wait}}});
+}
+
+TEST_CASE("hand-over table: a stall") {
+  using enum reaction;
+  // A move and a drain end by their rule for a backlog.
+  check_row(hand_over_obstacle::stall,
+            {{{go_on, 15s}, {go_on, 15s}, {kill, 30s}, {call_off, 30s}}});
+}
+
+TEST_CASE("hand-over table: work left") {
+  using enum reaction;
+  check_row(hand_over_obstacle::work_left,
+            {{{go_on, 15s}, {go_on, 15s}, {go_on, 15s}, {call_off, 2500ms}}});
+}
+
+TEST_CASE("hand-over table: an ignored exit message") {
+  using enum reaction;
+  // An offer finds at its first check that the instance has got to the message.
+  check_row(hand_over_obstacle::ignored_exit,
+            {{{kill, 30s}, {kill, 30s}, {kill, 30s}, {call_off, 2500ms + 30s}}});
+}
+
+TEST_CASE("hand-over table: a leave cuts the waits short, unless it is still an offer") {
+  using enum reaction;
+  check_row(hand_over_obstacle::silent_peer,
+            {{{go_on, 5s}, {go_on, 5s}, {go_on, 8s}, {call_off, 2500ms}}}, 10s);
+  check_row(hand_over_obstacle::backlog, {{{go_on, 3s}, {go_on, 3s}, {go_on, 3s}, {wait}}}, 4s);
+}
+
+TEST_CASE("hand-over: an order gives an offer the column of that order, and its whole time") {
+  trial host{hand_over_kind::offer};
+  host.release();
+  host.check(work_left::waiting);
+  host.now += 1h;
+  (void)host.subject.begin(host.now, host.limits, origin_of(hand_over_kind::drain));
+  CHECK((host.subject.kind() == hand_over_kind::drain));
+  host.now += 14s;
+  host.check(work_left::waiting);
+  CHECK(host.subject.is_answering());
+  host.now += 1s;
+  host.check(work_left::waiting);
+  CHECK(std::get<hand_over::send_exit>(host.last).has_work_left);
+}
+
+TEST_CASE("hand-over: one survey runs at a time, and its result has the round that began it") {
+  trial host{hand_over_kind::offer};
+  const auto first_round = host.release();
+  CHECK(host.read({}, first_round).survey.has_value());
+  CHECK(std::holds_alternative<hand_over::call_off>(host.subject.on_cost("a job runs")));
+  host.last = host.subject.begin(host.now, host.limits, origin_of(hand_over_kind::move));
+  CHECK_FALSE(host.read({}, host.release()).survey.has_value());
+  const auto found = host.subject.on_surveyed(0, {});
+  CHECK(found.round == first_round);
+  host.check(found.work, found.round);
+  CHECK(host.subject.is_answering());
+  CHECK(host.read().survey.has_value());
+}
+
+TEST_CASE("hand-over: own messages are work for a tenth of the move timeout, or until an alarm") {
+  trial host{hand_over_kind::move};
+  host.release();
+  (void)host.read();
+  const auto counts = [&](duration time, const instance_reading& reading) {
+    return host.subject.survey_pass(host.began + time, 2, reading).counts_new_messages;
+  };
+  CHECK(counts(2999ms, {.alarm = {8, 7}}));
+  CHECK_FALSE(counts(0s, {.alarm = {7, 7}}));
+  CHECK_FALSE(counts(3s, {}));
+}
+
+TEST_CASE("hand-over: a survey that cannot end means that the instance waits") {
+  trial host{hand_over_kind::move};
+  host.release();
+  const instance_reading stuck{
+    .has_children = true, .is_blocked = true, .children_are_blocked = true};
+  CHECK((host.read(stuck).work == work_left::backlog)); // The survey has only just begun.
+  CHECK((host.read(stuck).work == work_left::waiting));
+  CHECK((host.read({.has_children = true, .is_blocked = true}).work == work_left::backlog));
+}
+
+TEST_CASE("hand-over: what counts as work") {
+  const auto work = [](hand_over_kind kind, session::work_kinds found,
+                       const instance_reading& reading) {
+    return trial{kind}.subject.on_surveyed(found, reading).work;
+  };
+  const auto drain = hand_over_kind::drain;
+  CHECK((work(drain, 0, {.runs_jobs = true}) == work_left::none));
+  CHECK((work(hand_over_kind::offer, 0, {.runs_jobs = true}) == work_left::waiting));
+  CHECK((work(drain, work_kind::messages, {}) == work_left::backlog));
+  CHECK((work(drain, work_kind::messages, {.owes_replies = true}) == work_left::waiting));
+  CHECK((work(drain, 0, {.has_unhandled_messages = true}) == work_left::waiting));
+  CHECK((work(drain, work_kind::streams, {.quits_when_ready = true}) == work_left::none));
+  CHECK(
+    (work(drain, 0, {.quits_when_ready = true, .has_held_requests = true}) == work_left::waiting));
+}
+
+TEST_CASE("hand-over: a lock or a job costs only an offer, and only before its exit message") {
+  for (const auto kind : all_kinds) {
+    trial host{kind};
+    host.release();
+    CHECK(host.read({.holds_lock = true}).cost.empty() == (kind != hand_over_kind::offer));
+    host.check(work_left::none);
+    CHECK(host.read({.runs_jobs = true}).cost.empty());
+  }
+}
+
+TEST_CASE("hand-over: an offer does not ask whether a durable instance ignores its exit message") {
+  trial host{hand_over_kind::offer};
+  host.release();
+  host.check(work_left::none);
+  const auto found = host.read({.is_durable = true, .is_blocked = true});
+  CHECK((found.work == work_left::backlog));
+  CHECK_FALSE(found.survey.has_value());
+}
+
+} // namespace hand_over_table_test
