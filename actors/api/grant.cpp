@@ -1,5 +1,6 @@
 #include <paxtor/grant.hpp>
 
+#include <algorithm>
 #include <utility>
 
 #include <caf/actor_cast.hpp>
@@ -8,6 +9,19 @@
 #include "net/caf/runtime/version.hpp"
 
 namespace paxtor {
+
+namespace {
+
+/// How long an orderly stop leaves the grant of `owner` valid.
+std::chrono::nanoseconds bound_of_stop(const detail::lease_view& lease,
+                                       const caf::actor_addr& owner) {
+  if (owner && lease.calls().is_stopping())
+    if (const auto left = lease.calls().valid_for(actors::boot_now(), owner.id()))
+      return *left;
+  return std::chrono::nanoseconds::max();
+}
+
+} // namespace
 
 grant::grant(std::uint64_t token, std::vector<std::string> keys,
              std::shared_ptr<const detail::lease_view> lease, std::uint64_t session, bool strict,
@@ -24,15 +38,21 @@ bool grant::valid() const {
   // The lease comes first, so that a child of `fork` touches no actor.
   if (!lease_ || !(strict_ ? lease_->strict_valid() : lease_->valid(session_)))
     return false;
+  if (bound_of_stop(*lease_, owner_) == std::chrono::nanoseconds::zero())
+    return false;
   const auto owner = caf::actor_cast<caf::strong_actor_ptr>(owner_);
   return owner && !net::has_ended(owner.get());
+}
+
+bool grant::stopping() const {
+  return lease_ && lease_->calls().is_stopping();
 }
 
 std::chrono::nanoseconds grant::time_left() const {
   if (!valid())
     return std::chrono::nanoseconds::zero();
-  return strict_ ? std::chrono::nanoseconds::max()
-                 : std::chrono::nanoseconds{lease_->left_ns(session_)};
+  const auto bound = bound_of_stop(*lease_, owner_);
+  return strict_ ? bound : std::min(bound, std::chrono::nanoseconds{lease_->left_ns(session_)});
 }
 
 } // namespace paxtor

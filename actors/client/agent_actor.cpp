@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 #include <set>
-#include <string_view>
 #include <utility>
 
 #include <caf/actor_cast.hpp>
@@ -408,15 +407,16 @@ void agent_actor::take(const session::fence& what) {
   }
   // First all of them, then a word about it.
   net::actor_set blocked;
-  std::vector<std::string_view> cut_short;
+  std::vector<std::string> cut_short;
   for (auto id : what.owners) {
     const auto known = owners_.find(id.value);
     const auto owner =
       known != owners_.end() ? caf::actor_cast<caf::strong_actor_ptr>(known->second.who) : nullptr;
-    if (owner && !known->second.with_lock_key.empty())
-      cut_short.emplace_back(known->second.with_lock_key);
-    if (owner)
-      blocked.merge(kill_with_children(owner));
+    if (!owner)
+      continue;
+    blocked.merge(kill_with_children(owner));
+    if (auto key = setup_.lease->calls().on_killed(id.value))
+      cut_short.push_back(std::move(*key));
   }
   if (!what.singletons.empty())
     send(host_, stop_singletons{what.singletons, what.reason,
@@ -426,9 +426,8 @@ void agent_actor::take(const session::fence& what) {
   if (blocking > 0)
     setup_.names->refuse_requests_of(blocked);
   if (leaving && !cut_short.empty())
-    log_.warn("the node leaves while a with_lock function runs, which may be cut short: wait for "
-              "its answer before the node leaves, also on SIGTERM",
-              {{"key", std::string{cut_short.front()}}, {"functions", cut_short.size()}});
+    log_.warn("the node leaves before a with_lock function has returned, so its work is cut short",
+              {{"keys", first_lock_keys(cut_short)}, {"functions", cut_short.size()}});
   // That they end with their node's stay is what its program wants.
   const auto say = leaving && blocking == 0 ? &net::logger::info : &net::logger::warn;
   (log_.*say)(blocking == 0 ? "killing lock owners and singletons"
@@ -588,6 +587,9 @@ void agent_actor::owner_down(time_point now, const caf::down_msg& what) {
   if (known->second.is_stranded)
     agent().set_unreachable(local_actor_id{id}, false);
   owners_.erase(known);
+  if (const auto key = setup_.lease->calls().on_ended(id))
+    log_.warn("the stop has ended a with_lock function early, by making its grant invalid",
+              {{"key", shortened(*key)}});
   if (owners_.empty())
     net::sent_actors::set_has_owners(system(), false);
   setup_.dog->keys().remove_locks(local_actor_id{id});

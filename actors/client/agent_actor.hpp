@@ -38,6 +38,9 @@
 
 namespace paxtor::actors {
 
+/// To the agent: fail the waiting with_lock calls that `locked_calls` no longer lets start.
+using withdraw_calls_atom = detail::atom<"pxWithdraw">;
+
 /// What the agent is made with. Everything shared outlives it.
 struct agent_setup {
   session::node_info info;
@@ -121,8 +124,6 @@ private:
     std::optional<time_point> granted{};
     /// The log has said that nobody can reach it.
     bool is_stranded = false;
-    /// The first key for which it runs the function of a with_lock. Empty for other owners.
-    std::string with_lock_key{};
   };
 
   // -- agent_actor.cpp -------------------------------------------------------------------------
@@ -182,6 +183,8 @@ private:
   /// queue, and their other locks. Each call takes the next few of `waiting_`.
   void look_for_kills();
   void look_for_kills_later();
+  /// Their workers end at the error, which takes them out of the locks' queues.
+  void withdraw_calls();
   /// Lets the put wait for local owners of its key whose end the agent has not heard of yet.
   void note_terminated_claimants(const registry::put& put);
   /// The first few keys that this actor waits for, as a text for people.

@@ -55,6 +55,11 @@ caf::error invalid(std::string text) {
   return make_error(errc::invalid, std::move(text));
 }
 
+caf::error withdrawn_by_stop() {
+  return make_error(errc::not_joined, "this node is stopping, so the with_lock call is withdrawn: "
+                                      "its function has not run");
+}
+
 constexpr std::chrono::milliseconds cluster_request_patience{5000};
 
 detail::call_body::content content_of_request(const cluster_request& request) {
@@ -85,6 +90,7 @@ caf::message_handler agent_actor::requests() {
       return on_call(turn.now, {content_of_request(request), cluster_request_patience});
     },
     [this](kill_look_atom) { look_for_kills(); },
+    [this](withdraw_calls_atom) { withdraw_calls(); },
     [this](awaited_locks_atom, std::uint64_t actor) { return locks_awaited_by(actor); },
     // Of another node's host: what was sent there must be on its way before the answer is.
     [this](let_go_atom, const std::string& name, std::uint64_t grant) {
@@ -179,21 +185,23 @@ caf::result<caf::message> agent_actor::submit(time_point now, registry::command 
                                               const detail::call_body& call, local_actor_id asker) {
   local_actor_id owning;
   if (call.needs_owner != nullptr) {
-    const auto sender = call.on_behalf_of ? asker : watch_sender();
-    if (!sender)
+    const auto watched = call.on_behalf_of ? asker : watch_sender();
+    if (!watched)
       return invalid(call.needs_owner);
-    owning = *sender;
+    owning = *watched;
     registry::own_by(command, owning);
     if (const auto* put = std::get_if<registry::put>(&command))
       note_terminated_claimants(*put);
   }
   const auto* lock = std::get_if<registry::acquire>(&command);
+  const auto sender = caf::actor_cast<caf::actor_addr>(current_sender());
+  if (call.waiter && !setup_.lease->calls().on_call(sender, call.site))
+    return withdrawn_by_stop();
   if (lock != nullptr && lock->kind == ownership::strict && setup_.strict_wanted)
     setup_.strict_wanted();
   const auto deadline = deadline_at(now, call.deadline);
   const bool may_skip_kill = net::await_skips_kill && lock != nullptr;
   const auto id = node_->submit(now, std::move(command), deadline, asker);
-  const auto sender = caf::actor_cast<caf::actor_addr>(current_sender());
   auto result = wait_for(id, owning.value);
   if (call.waiter)
     waiting_.at(id).caller = call.waiter.id();
@@ -204,6 +212,14 @@ caf::result<caf::message> agent_actor::submit(time_point now, registry::command 
     look_for_kills_later();
   }
   return result;
+}
+
+void agent_actor::withdraw_calls() {
+  for (auto next = waiting_.begin(); next != waiting_.end();) {
+    const auto request = next++;
+    if (request->second.caller != 0 && !setup_.lease->calls().may_start(request->second.owner))
+      waiting_.extract(request).mapped().promise.deliver(withdrawn_by_stop());
+  }
 }
 
 void agent_actor::note_terminated_claimants(const registry::put& put) {
@@ -307,6 +323,11 @@ void agent_actor::complete(const session::granted& what) {
   auto one = take_pending(what.id);
   if (!one)
     return;
+  if (one->caller != 0
+      && !setup_.lease->calls().on_granted(now_, one->owner, what.keys.front().text())) {
+    one->promise.deliver(withdrawn_by_stop());
+    return;
+  }
   auto& count = setup_.peers->numbers().agent;
   count.grants.add();
   count.wait.observe(now_ - one->since);
@@ -316,8 +337,6 @@ void agent_actor::complete(const session::granted& what) {
     owner = known->second.who;
     if (setup_.holders)
       setup_.holders->add(what.actor.value);
-    if (one->caller != 0 && !what.keys.empty())
-      known->second.with_lock_key = what.keys.front().text();
     if (what.kind == ownership::bounded)
       for (const auto& key : what.keys)
         setup_.dog->keys().add_lock(what.actor, key);

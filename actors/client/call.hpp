@@ -16,6 +16,7 @@
 #include <paxtor/cluster.hpp>
 #include <paxtor/message_type.hpp>
 
+#include "actors/common/locked_calls.hpp"
 #include "libpaxtor/session/client/agent.hpp"
 #include "libpaxtor/session/node/durable/feed_followers.hpp"
 
@@ -59,6 +60,8 @@ struct call_body {
   /// If set, such an erase goes on although a message may run again. Before the reply, this hears
   /// why.
   std::function<void(const std::string&)> on_risk{};
+  /// Set together with `waiter`.
+  actors::lock_call_site site{};
 };
 
 [[nodiscard]] inline call make_call(call_body::content request,

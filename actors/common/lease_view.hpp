@@ -12,6 +12,7 @@
 
 #include "actors/common/boot_clock.hpp"
 #include "actors/common/fork_depth.hpp"
+#include "actors/common/locked_calls.hpp"
 #include "actors/common/own_promise.hpp"
 #include "libpaxtor/base/ids.hpp"
 #include "libpaxtor/base/time.hpp"
@@ -88,6 +89,9 @@ public:
     return wall_reading{{}, cluster_ms_at_boot_.load()}.ms_at(actors::boot_now());
   }
 
+  /// An orderly stop ends the grants of `with_lock` functions before it ends the lease.
+  [[nodiscard]] actors::locked_calls& calls() const noexcept { return calls_; }
+
 private:
   /// A child of `fork` has a copy of this, but no agent: it would not hear that the locks are gone.
   [[nodiscard]] bool is_forked() const noexcept { return actors::fork_depth() != fork_depth_; }
@@ -102,6 +106,7 @@ private:
   std::atomic<std::uint64_t> session_{0};
   std::atomic<std::int64_t> fence_ns_{0};
   std::atomic<bool> left_{false};
+  mutable actors::locked_calls calls_;
   std::uint64_t fork_depth_ = actors::fork_depth();
 };
 

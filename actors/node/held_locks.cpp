@@ -1,7 +1,6 @@
 #include "actors/node/held_locks.hpp"
 
 #include <algorithm>
-#include <cstddef>
 #include <vector>
 
 #include <caf/scoped_actor.hpp>
@@ -9,7 +8,7 @@
 #include <paxtor/detail/requests.hpp>
 
 #include "actors/client/call.hpp"
-#include "libpaxtor/base/text.hpp"
+#include "actors/common/locked_calls.hpp"
 
 namespace paxtor::actors {
 
@@ -29,7 +28,6 @@ bool is_held_by(const lock_report& lock, const std::string& holder) {
 std::string held_locks(const node& asker, const std::string& holder,
                        std::chrono::milliseconds patience) {
   using clock = std::chrono::steady_clock;
-  constexpr std::size_t max_named = 10;
   const auto agent = asker.agent();
   if (!agent)
     return {};
@@ -37,7 +35,7 @@ std::string held_locks(const node& asker, const std::string& holder,
   const auto end = clock::now() + patience;
   std::vector<std::string> keys;
   list_options page{.node = holder};
-  for (bool has_more = true; has_more && keys.size() <= max_named && clock::now() < end;) {
+  for (bool has_more = true; has_more && keys.size() <= max_named_lock_keys && clock::now() < end;) {
     has_more = false;
     page.deadline = std::chrono::ceil<std::chrono::milliseconds>(end - clock::now());
     self->request(agent, caf::infinite, detail::list_locks_call(page))
@@ -45,17 +43,13 @@ std::string held_locks(const node& asker, const std::string& holder,
         [&](const lock_list& found) {
           for (const auto& lock : found.locks)
             if (is_held_by(lock, holder))
-              keys.push_back(shortened(lock.key));
+              keys.push_back(lock.key);
           page.after = found.next;
           has_more = !found.next.empty();
         },
         [](const caf::error&) {});
   }
-  if (keys.size() > max_named) {
-    keys.resize(max_named);
-    keys.emplace_back("and more");
-  }
-  return join_text(keys, ", ");
+  return first_lock_keys(keys);
 }
 
 } // namespace paxtor::actors

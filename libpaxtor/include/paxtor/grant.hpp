@@ -54,7 +54,13 @@ public:
   /// False once the owner has ended, or the node's session has been fenced: then the owner is being
   /// stopped. Reads local memory and clock: call it as often as you like, from any thread. Silence
   /// of the cluster takes nothing from a strict owner. It is false in a child of `fork`.
+  /// In an orderly stop, it turns false for a function of `with_lock` halfway through the grace
+  /// period. That function keeps its lock, and may still save, until it returns or the period ends.
   [[nodiscard]] bool valid() const;
+
+  /// True once the node has begun an orderly stop. Work without an end of its own should return
+  /// then, because the stop waits for a function of `with_lock`.
+  [[nodiscard]] bool stopping() const;
 
   /// How long valid() stays true if the cluster is not heard from again: until then work may go on
   /// unasked. Zero once it is false; nanoseconds::max() for a strict owner.

@@ -190,6 +190,10 @@ void prepare_threads_for_crashes(caf::actor_system_config& config) {
   config.add_thread_hook<crash_thread_hook>();
 }
 
+bool is_thread_of_caf() {
+  return is_prepared_for_crash();
+}
+
 running_actor actor_of_this_thread() {
   auto* logger = is_prepared_for_crash() ? caf::logger::current_logger() : nullptr;
   return {logger, logger != nullptr ? current_actor_id(*logger) : 0};

@@ -21,6 +21,9 @@ struct running_actor {
 /// signal stack, on which a handler can run after a stack overflow.
 void prepare_threads_for_crashes(caf::actor_system_config& config);
 
+/// Whether an actor system that was prepared in this way has started the calling thread.
+[[nodiscard]] bool is_thread_of_caf();
+
 /// A signal handler may call it after `prepare_threads_for_crashes`: it allocates nothing, and
 /// waits 200 ms at most. A thread that is not prepared runs no actor. With CAF 0.17, the id is also
 /// 0 if CAF's table of ids stays locked for that long.

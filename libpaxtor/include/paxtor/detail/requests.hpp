@@ -196,6 +196,15 @@ auto request_within(Self* self, const Handle& receiver, std::chrono::millisecond
 /// errc::overloaded.
 [[nodiscard]] caf::actor no_thread(caf::actor_system& sys);
 
+/// While it lives, this thread runs the function of that lock_worker. A stop of the node then
+/// knows a nested with_lock, and a `leave` that must not wait for its own caller.
+struct locked_function_scope {
+  explicit locked_function_scope(const caf::event_based_actor* worker);
+  ~locked_function_scope();
+  locked_function_scope(const locked_function_scope&) = delete;
+  locked_function_scope& operator=(const locked_function_scope&) = delete;
+};
+
 /// What a lock_worker has to do. Shared with whoever spawns it: CAF never frees one that gets no
 /// thread.
 template <class Fn>
@@ -241,6 +250,7 @@ caf::behavior lock_worker(caf::event_based_actor* self,
         .then(
           [=](const grant& held) {
             try {
+              const locked_function_scope scope{self};
               // What it holds goes before the lock.
               auto work = std::move((*job)->fn);
               if constexpr (std::is_void_v<answer>) {
