@@ -280,9 +280,8 @@ std::shared_ptr<const net::mailbox_settings> name_table::mailbox_settings() {
     if (const auto table = weak.lock())
       table->count_dropped(term::from_canonical(key), count, why);
   };
-  const session::backlog_bound bound{buffer_bytes_};
   return std::make_shared<net::mailbox_settings>(
-    net::mailbox_settings{bound, on_dropped, children_of});
+    net::mailbox_settings{bound_, on_dropped, children_of});
 }
 
 void name_table::close(const caf::error& why) {

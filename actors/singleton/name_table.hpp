@@ -53,12 +53,12 @@ using proxy_news_atom = detail::atom<"pxProxies">;
 /// handle.
 class name_table : public std::enable_shared_from_this<name_table> {
 public:
-  /// `buffer_bytes`: how much may wait in each proxy.
-  explicit name_table(caf::actor_system& sys, std::uint64_t buffer_bytes = std::uint64_t{16} << 20)
-      : sys_(sys), buffer_bytes_(buffer_bytes) {}
+  explicit name_table(caf::actor_system& sys,
+                      std::uint64_t handle_buffer = session::default_handle_buffer)
+      : sys_(sys), bound_(handle_buffer) {}
 
   [[nodiscard]] caf::actor_system& system() const { return sys_; }
-  [[nodiscard]] std::uint64_t buffer_bytes() const { return buffer_bytes_; }
+  [[nodiscard]] const session::backlog_bound& bound() const { return bound_; }
 
   /// The handle for this name, type, arguments and interface: the one that exists, or a new one.
   [[nodiscard]] caf::strong_actor_ptr handle(const term& name, const registry::singleton_spec& spec,
@@ -110,10 +110,6 @@ public:
   /// For durable messages. It does not keep this table alive.
   [[nodiscard]] std::shared_ptr<const message_post> poster();
 
-  /// Whether memory allows one more message in a handle that holds so many bytes.
-  [[nodiscard]] bool has_memory_for(session::backlog_allowance memory, std::uint64_t held) const {
-    return session::backlog_bound{buffer_bytes_}.handle_fits(memory, held);
-  }
   void on_handle_changed(std::uint64_t held_before, std::uint64_t held);
 
   void count_waited() { waited_.fetch_add(1, std::memory_order_relaxed); }
@@ -143,7 +139,7 @@ private:
   void link_ended(const caf::actor_control_block* host);
 
   caf::actor_system& sys_;
-  const std::uint64_t buffer_bytes_;
+  const session::backlog_bound bound_;
   /// Guards the two limiters, and nothing else.
   std::mutex log_mutex_;
   net::log_limiter dropped_log_;

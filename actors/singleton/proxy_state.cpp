@@ -7,6 +7,8 @@
 
 #include <caf/abstract_actor.hpp>
 #include <caf/actor_cast.hpp>
+#include <caf/actor_system.hpp>
+#include <caf/event_based_actor.hpp>
 #include <caf/system_messages.hpp>
 
 #include <paxtor/error.hpp>
@@ -26,9 +28,11 @@ namespace {
 
 /// Each part of a backlog shortens it by so many messages.
 constexpr std::size_t messages_per_part = 1024;
+/// Each part of a passage reads all that waits, so it may pass on this share of a long backlog.
+constexpr std::size_t passage_part_divisor = 32;
 
 /// A larger first call waits here for the handle. It could wait as long on the host, for example
-/// during a back-off, and no `handle_buffer` would bound that.
+/// during a back-off, and nothing would bound that.
 constexpr std::size_t max_lent_bytes = std::size_t{64} << 10;
 
 /// A handle drops a call so long after its deadline, when its caller has had CAF's timeout.
@@ -153,19 +157,19 @@ void proxy_state::refuse_late_calls() {
       next_sweep_ = std::min(next_sweep_, std::max(message.deadline, now) + late_call_pause);
     return is_late;
   });
-  for (const auto& message : late)
-    set_waiting_bytes(waiting_bytes_ - message.bytes);
+  // A search of a long backlog takes time, and the resolver needs the mutex too.
+  next_sweep_ = std::max(next_sweep_, net::deadline_now() + late_call_pause);
   // The resolver may find that nothing waits any more, and then it must be asked anew.
   asked_ = asked_ && !waiting_.empty();
   guard.unlock();
-  bounce_all(std::move(late),
-             make_error(errc::overloaded, "the request has waited too long for " + name_.text()
-                                            + " to start, and has not run: see paxtor why"));
+  give_up(std::move(late),
+          make_error(errc::overloaded, "the request has waited too long for " + name_.text()
+                                         + " to start, and has not run: see paxtor why"));
 }
 
 caf::error proxy_state::lack_of_room(session::backlog_allowance memory) const {
-  const bool has_memory = table_->has_memory_for(memory, waiting_bytes_);
-  if (has_memory && waiting_bytes_ < table_->buffer_bytes())
+  const bool has_memory = table_->bound().handle_fits(memory, waiting_bytes_);
+  if (has_memory && !table_->bound().handle_buffer_is_full(waiting_bytes_))
     return {};
   return make_error(errc::overloaded,
                     std::to_string(waiting_.size()) + " messages wait for " + name_.text()
@@ -284,16 +288,16 @@ void proxy_state::let_pass(session::passage_for senders) {
            && (senders == session::passage_for::all_singletons
                || instance->reason() != stop_reason::none);
   };
+  const auto part = std::max(messages_per_part, waiting_.size() / passage_part_divisor);
   std::size_t offered = 0;
   const auto pass_on = [&](waiting_message& message) {
-    return held_ && ++offered <= messages_per_part
-           && pass_waiting(held_.get(), message.element, message.bytes);
+    return held_ && ++offered <= part && pass_waiting(held_.get(), message.element, message.bytes);
   };
   auto passed = waiting_.let_pass(is_admitted, pass_on);
   for (const auto& message : passed)
     set_waiting_bytes(waiting_bytes_ - message.bytes);
   asked_ = asked_ && !waiting_.empty();
-  if (offered > messages_per_part)
+  if (offered > part)
     table_->tell({proxy_news::kind::wanted, shared_from_this()});
   guard.unlock();
   passed.remove_if([](const waiting_message& message) { return !message.element; });
@@ -378,7 +382,7 @@ void proxy_state::settle_loan(bool is_returned) {
   asked_ = asked_ && !is_used_up;
   if (const auto why = closed_) {
     guard.unlock();
-    refuse(why);
+    give_up(take_all(), why);
   } else if (backlog_) {
     table_->tell({proxy_news::kind::more, shared_from_this()});
   } else if (waiting_.empty()) {
@@ -469,21 +473,33 @@ void proxy_state::disconnect() {
 }
 
 void proxy_state::refuse(errc code, const std::string& why) {
-  refuse(error_for({{}, code, why}));
+  auto refused = take_all();
+  const auto error = error_for({{}, code, why});
+  if (refused.size() <= messages_per_part)
+    return give_up(std::move(refused), error);
+  // There may be millions, and the caller has a lease to renew.
+  table_->system().spawn<caf::hidden>(
+    [self = shared_from_this(), all = std::make_shared<messages>(std::move(refused)),
+     error](caf::event_based_actor*) { self->give_up(std::move(*all), error); });
 }
 
 bool proxy_state::retire() {
   return table_->retire(shared_from_this());
 }
 
-void proxy_state::refuse(const caf::error& why) {
-  messages refused;
+auto proxy_state::take_all() -> messages {
+  const std::lock_guard guard{mutex_};
+  asked_ = has_overflowed_ = false;
+  return waiting_.take_all();
+}
+
+void proxy_state::give_up(messages refused, const caf::error& why) {
+  std::uint64_t bytes = 0;
+  for (const auto& message : refused)
+    bytes += message.bytes;
   {
-    std::lock_guard guard{mutex_};
-    refused = waiting_.take_all();
-    for (const auto& message : refused)
-      set_waiting_bytes(waiting_bytes_ - message.bytes);
-    asked_ = has_overflowed_ = false;
+    const std::lock_guard guard{mutex_};
+    set_waiting_bytes(waiting_bytes_ - bytes);
   }
   bounce_all(std::move(refused), why);
 }
@@ -495,10 +511,8 @@ void proxy_state::refuse_requests_of(const net::actor_set& callers, const caf::e
     refused = waiting_.take_if([&callers](const waiting_message& message) {
       return message.element->mid.is_request() && callers.contains(message.element->sender.get());
     });
-    for (const auto& message : refused)
-      set_waiting_bytes(waiting_bytes_ - message.bytes);
   }
-  bounce_all(std::move(refused), why);
+  give_up(std::move(refused), why);
 }
 
 void proxy_state::bounce_all(messages refused, const caf::error& why) {
@@ -520,7 +534,7 @@ void proxy_state::close(const caf::error& why) {
     std::lock_guard guard{mutex_};
     closed_ = why;
   }
-  refuse(why);
+  give_up(take_all(), why);
 }
 
 caf::strong_actor_ptr proxy_state::current_handle() {

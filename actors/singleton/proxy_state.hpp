@@ -169,7 +169,9 @@ private:
 
   /// F6: they may hold the last reference to a user's object or actor.
   void discard(messages dropped);
-  void refuse(const caf::error& why);
+  /// Empties the handle. The messages count until `give_up` has them.
+  [[nodiscard]] messages take_all();
+  void give_up(messages refused, const caf::error& why);
   void bounce_all(messages refused, const caf::error& why);
   /// False: it has ended, or the link to its node is down, and `what` is as it was.
   [[nodiscard]] bool pass_to(caf::actor_control_block* to, caf::mailbox_element_ptr& what,

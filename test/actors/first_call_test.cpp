@@ -14,6 +14,8 @@ namespace singleton_proxy_test::first_call_test {
 namespace {
 
 struct lender : fixture {
+  using fixture::fixture;
+
   caf::scoped_actor relay{sys};
   caf::actor named = handle();
   std::shared_ptr<actors::proxy_state> proxy = proxy_of(named);
@@ -65,10 +67,11 @@ TEST_CASE("R15: a call that is returned after the others were refused asks the r
 }
 
 TEST_CASE("R15: a call that was taken leaves its room, and the next one asks the resolver anew") {
-  lender f;
+  constexpr std::uint64_t handle_buffer = 1U << 20U;
+  lender f{handle_buffer};
   constexpr int calls = 400;
   const std::string text(60'000, 'x');
-  REQUIRE(calls * text.size() > f.table->buffer_bytes());
+  REQUIRE(calls * text.size() > handle_buffer);
   for (int i = 0; i < calls; ++i) {
     f.call_as(f.relay, text);
     REQUIRE(f.proxy->lend_first_call());

@@ -76,12 +76,13 @@ struct fixture {
   caf::actor_system_config cfg;
   caf::actor_system sys{cfg};
   std::shared_ptr<keeper_notes> notes = std::make_shared<keeper_notes>();
-  std::shared_ptr<actors::name_table> table = std::make_shared<actors::name_table>(sys);
+  std::shared_ptr<actors::name_table> table;
   std::shared_ptr<std::atomic<int>> count = std::make_shared<std::atomic<int>>(0);
   std::vector<caf::actor> made;
   caf::actor keeping;
 
-  fixture() {
+  explicit fixture(std::uint64_t handle_buffer = session::default_handle_buffer)
+      : table(std::make_shared<actors::name_table>(sys, handle_buffer)) {
     keeping = sys.spawn(keeper, notes, table);
     table->resolver(keeping);
   }

@@ -30,7 +30,8 @@ public:
 private:
   using rule = paxtor::session::memory_rule;
 
-  paxtor::net::backlog::share standing_{new paxtor::net::backlog, rule::max_floor};
+  /// It uses up the floor.
+  paxtor::net::backlog::share standing_{new paxtor::net::backlog, rule::max_memory_reserve};
 };
 
 } // namespace test

@@ -34,6 +34,7 @@ constexpr int size = mib / 10;
 
 std::atomic<int> jobs_passed_on = 0;
 std::atomic<int> texts_made = 0;
+std::atomic<int> texts_taken = 0;
 /// Only that one: a singleton may start again on the voter while the nodes leave.
 std::atomic<bool> holds_next_start = false;
 
@@ -48,7 +49,7 @@ caf::behavior worker(caf::event_based_actor* self) {
       self->request(slow, caf::infinite, 0).await([](int) {});
     },
     [](const std::string&) { return std::string{}; },
-    [](caf::put_atom, const std::string&) {},
+    [](caf::put_atom, const std::string&) { ++texts_taken; },
     [](caf::get_atom, int bytes) { return ++texts_made, std::string(bytes, 'x'); },
     [self](const caf::actor& reader, int events, int bytes) {
       for (int number = 0; number < events; ++number, ++texts_made)
@@ -180,6 +181,56 @@ TEST_CASE_FIXTURE(world, "R21: a host with a nearly full cache takes a small bac
   const auto taken = local_requests_taken();
   CHECK(taken >= 49);
   CHECK(taken <= 70);
+  gauge::read_from(nullptr);
+}
+
+TEST_CASE_FIXTURE(world, "R21: a mailbox drops nothing after the program's own data has grown") {
+  const auto busy = started(caller.api.name("busy", "memory-worker"));
+  const auto quiet = started(caller.api.name("quiet", "memory-worker"));
+  const auto send_10_mib = [&] {
+    for (int sent = 0; sent < 100; ++sent)
+      caf::anon_send(busy, caf::put_atom_v, text);
+    REQUIRE(ask(quiet).ok());
+  };
+  hang(busy);
+  texts_taken = 0;
+  send_10_mib();
+  gauge::read_from([] { return paxtor::session::memory_reading{4096ULL * mib, 400 * mib}; });
+  CHECK(gauge::allowance().is_short());
+  for (int round = 0; round < 4; ++round)
+    send_10_mib();
+  release();
+  CHECK(ask(busy).ok());
+  CHECK(texts_taken == 500);
+  gauge::read_from(nullptr);
+}
+
+TEST_CASE_FIXTURE(world, "R21: a burst to a starting singleton arrives whole, over a slow link") {
+  static constexpr int burst = 300;
+  gauge::read_from([] { return paxtor::session::memory_reading{0, 4096ULL * mib}; });
+  holds_next_start = true;
+  texts_taken = 0;
+  const auto starting = caller.api.name("starting", "memory-starting");
+  const auto large = caf::make_message(caf::put_atom_v, std::string(mib, 'x'));
+  const auto send = [&](int count) {
+    for (int sent = 0; sent < count; ++sent)
+      caf::anon_send(starting, large);
+  };
+  send(burst);
+  REQUIRE(eventually([] { return is_held.load(); }));
+  release();
+  REQUIRE(ask(starting).ok());
+  CHECK(texts_taken == burst);
+  {
+    const stalled_broker stall{host};
+    send(burst);
+    CHECK(eventually([&] {
+      return paxtor::net::waits_for_message(
+        caf::actor_cast<caf::strong_actor_ptr>(paxtor::net::broker_of(*caller.sys)));
+    }));
+  }
+  CHECK(ask(starting).ok());
+  CHECK(texts_taken == 2 * burst);
   gauge::read_from(nullptr);
 }
 

@@ -191,15 +191,14 @@ TEST_CASE("disconnect waits for a sender that is inside the old target (I33)") {
 TEST_CASE(
   "lesson: a full handle refuses the newest message and says so, and drops none that waits") {
   // Akka's proxy drops the oldest.
-  fixture f;
+  fixture f{4U << 20U};
   const auto handle = f.handle();
   int most = 0;
   for (; f.table->dropped() == 0; ++most)
     caf::anon_send(handle, put_atom::value, 0, most);
   --most;
-  // Enough for 1,000 messages a second during a whole move.
-  CHECK(most > 60'000);
-  CHECK(most <= 65'536);
+  CHECK(most > 15'000);
+  CHECK(most <= 16'384);
   for (int i = 1; i < 7; ++i)
     caf::anon_send(handle, put_atom::value, 0, 0);
   CHECK(f.table->dropped() == 7);
@@ -218,20 +217,40 @@ TEST_CASE(
     CHECK(got[2 * static_cast<std::size_t>(i) + 1] == i);
 }
 
-TEST_CASE("a handle's buffer counts bytes, and has room again when they are gone") {
+TEST_CASE("a handle keeps a long backlog, and counts all of it if it is refused") {
+  constexpr int many = 100'000;
   fixture f;
+  const auto handle = f.handle();
+  const auto proxy = f.proxy_of(handle);
+  for (int i = 0; i < many; ++i)
+    caf::anon_send(handle, put_atom::value, 0, i);
+  const caf::scoped_actor self{f.sys};
+  auto request = self->request(handle, caf::infinite, caf::get_atom_v);
+  REQUIRE(proxy->waiting() == many + 1);
+  proxy->refuse(errc::no_host, "no host");
+  CHECK(proxy->waiting() == 0);
+  auto code = errc::none;
+  request.receive([](const std::vector<int>&) {},
+                  [&](const caf::error& why) { code = code_of(why); });
+  CHECK(code == errc::no_host);
+  CHECK(net::memory_gauge::all_backlogs() == 0);
+  CHECK(until([&] { return f.table->dropped() == many; }));
+}
+
+TEST_CASE("a handle's buffer counts bytes, and has room again when they are gone") {
+  fixture f{8U << 20U};
   const auto handle = f.handle();
   const auto proxy = f.proxy_of(handle);
   const std::string megabyte(std::size_t{1} << 20, 'x');
   for (std::uint64_t round = 0; round < 2; ++round) {
-    for (int i = 0; i < 17; ++i)
+    for (int i = 0; i < 9; ++i)
       caf::anon_send(handle, put_atom::value, handle, megabyte);
-    CHECK(proxy->waiting() == 16);
-    CHECK(f.table->dropped() == round * 17 + 1);
+    CHECK(proxy->waiting() == 8);
+    CHECK(f.table->dropped() == round * 9 + 1);
     proxy->refuse(errc::no_host, "no host");
   }
   // An empty buffer takes a message of any size.
-  caf::anon_send(handle, std::string(17 * megabyte.size(), 'x'));
+  caf::anon_send(handle, std::string(9 * megabyte.size(), 'x'));
   CHECK(proxy->waiting() == 1);
 }
 

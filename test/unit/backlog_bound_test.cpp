@@ -15,8 +15,10 @@ constexpr backlog_allowance ample{};
 constexpr backlog_allowance scarce{mib};
 constexpr backlog_allowance exhausted{0};
 
-TEST_CASE("with the default handle_buffer, only memory limits a mailbox") {
+TEST_CASE("with the default handle_buffer, only memory limits a mailbox or a handle") {
   const backlog_bound bound;
+  CHECK_FALSE(bound.handle_buffer_is_full(10'000 * mib));
+  CHECK(bound.handle_fits(ample, 10'000 * mib));
   CHECK_FALSE(bound.buffer_is_full(true, 10'000 * mib));
   CHECK(bound.mailbox_fits(ample, true, 10'000 * mib));
   CHECK(bound.mailbox_fits(scarce, true, mib - 1));
@@ -25,8 +27,10 @@ TEST_CASE("with the default handle_buffer, only memory limits a mailbox") {
   CHECK_FALSE(bound.mailbox_fits(exhausted, true, 1));
 }
 
-TEST_CASE("a lowered handle_buffer limits each mailbox, and a raised one makes room") {
+TEST_CASE("a lowered handle_buffer limits each queue, and a raised one makes room") {
   const backlog_bound lowered{mib};
+  CHECK_FALSE(lowered.handle_buffer_is_full(mib - 1));
+  CHECK(lowered.handle_buffer_is_full(mib));
   CHECK_FALSE(lowered.buffer_is_full(true, 4 * mib - 1));
   CHECK(lowered.buffer_is_full(true, 4 * mib));
   CHECK_FALSE(lowered.buffer_is_full(false, 64 * mib - 1));
@@ -38,7 +42,9 @@ TEST_CASE("a lowered handle_buffer limits each mailbox, and a raised one makes r
   CHECK(raised.mailbox_fits(scarce, true, 128 * mib - 1));
   CHECK_FALSE(raised.mailbox_fits(scarce, true, 128 * mib));
   CHECK(raised.mailbox_fits(scarce, false, 128 * mib));
-  CHECK(raised.handle_fits(scarce, 20 * mib));
+  CHECK_FALSE(raised.handle_buffer_is_full(10'000 * mib));
+  CHECK(raised.handle_fits(scarce, 32 * mib - 1));
+  CHECK_FALSE(raised.handle_fits(scarce, 32 * mib));
   CHECK_FALSE(raised.mailbox_fits(exhausted, true, 1));
   CHECK_FALSE(raised.handle_fits(exhausted, mib));
 }

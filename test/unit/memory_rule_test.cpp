@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <random>
+#include <utility>
 #include <vector>
 
 #include <doctest/doctest.h>
@@ -100,18 +101,43 @@ TEST_CASE("R21: no wrong count fills the memory") {
 }
 
 TEST_CASE("R21: each flood gets half of the free memory, and a short queue is still served") {
-  for (const std::uint64_t growth : {1, 10, 30}) {
+  // Counts that are too low get more, but they leave the reserve.
+  for (const auto& [growth, most] : {std::pair{1U, 260U}, {10U, 415U}, {30U, 470U}}) {
     process host;
     host.counts = host.takes / growth;
     for (int floods = 0; floods < 10; ++floods) {
       host.flood();
       CHECK(host.waiting * host.takes > 235 * mib);
-      CHECK(host.peak < 300 * mib);
+      CHECK(host.peak < most * mib);
       CHECK_FALSE(host.offer(0));
-      CHECK(host.allowance.has_room(2 * mib));
+      CHECK(host.allowance.with_floor(host.floor, host.waiting * host.counts).has_room(8 * mib));
       host.finish();
     }
   }
+}
+
+TEST_CASE("R21: a flood to many keys leaves the reserve") {
+  for (const std::size_t keys : {2, 16, 1000}) {
+    process host;
+    host.counts = host.takes = 10'000;
+    host.queues.resize(keys);
+    host.flood();
+    CHECK(host.peak < (keys <= 16 ? 260 * mib : limit - limit / 20));
+  }
+}
+
+TEST_CASE("R21: after a program's own data has grown, a backlog gets a third of what is free") {
+  process host;
+  while (host.waiting * host.takes < 8 * mib)
+    REQUIRE(host.offer(0));
+  host.own += 300 * mib;
+  host.read();
+  REQUIRE(host.allowance.is_short());
+  const auto spare = limit - limit / 20 - host.own;
+  while (host.waiting * host.takes < spare / 3 - mib)
+    REQUIRE(host.offer(0));
+  host.flood();
+  CHECK(host.waiting * host.takes < spare / 2);
 }
 
 TEST_CASE("R21: a program whose own data grows to 90 % is served") {

@@ -9,15 +9,12 @@
 
 namespace paxtor::session {
 
+/// It adds nothing. A lower value is a limit, and a higher one a promise.
 inline constexpr std::uint64_t default_handle_buffer = std::uint64_t{16} << 20U;
 /// A mailbox takes at most these multiples of a lowered `handle_buffer`, and at least these of a
 /// raised one.
 inline constexpr std::uint64_t buffers_for_requests = 4;
 inline constexpr std::uint64_t buffers_for_one_way = 64;
-
-/// Named handles send nothing more to a wire with so many unsent bytes, whatever the memory,
-/// because all keys of that host wait behind them.
-inline constexpr std::uint64_t max_wire_backlog = std::uint64_t{256} << 20U;
 
 class backlog_bound {
 public:
@@ -26,7 +23,10 @@ public:
 
   /// A mailbox is two queues, so that a request can follow a flood of one-way messages.
   [[nodiscard]] bool buffer_is_full(bool is_request, std::uint64_t queue) const {
-    return buffer_ < default_handle_buffer && queue >= mailbox_bytes(is_request);
+    return is_lowered() && queue >= mailbox_bytes(is_request);
+  }
+  [[nodiscard]] bool handle_buffer_is_full(std::uint64_t queue) const {
+    return is_lowered() && queue >= buffer_;
   }
 
   [[nodiscard]] bool mailbox_fits(backlog_allowance memory, bool is_request,
@@ -34,18 +34,19 @@ public:
     return memory.has_room(queue) || (is_promised(memory) && queue < mailbox_bytes(is_request));
   }
 
-  /// The handle itself checks its `handle_buffer`. In the reserve, one message for each handle
-  /// would be no bound, because handles pass nothing on during an outage.
+  /// In the reserve, one message for each handle would be no bound, because handles pass nothing
+  /// on during an outage.
   [[nodiscard]] bool handle_fits(backlog_allowance memory, std::uint64_t queue) const {
     if (memory.is_exhausted())
       return queue < memory.floor_left;
-    return memory.has_room(queue) || is_promised(memory);
+    return memory.has_room(queue) || (is_promised(memory) && queue < buffer_);
   }
 
 private:
   [[nodiscard]] std::uint64_t mailbox_bytes(bool is_request) const {
     return (is_request ? buffers_for_requests : buffers_for_one_way) * buffer_;
   }
+  [[nodiscard]] bool is_lowered() const { return buffer_ < default_handle_buffer; }
   [[nodiscard]] bool is_promised(backlog_allowance memory) const {
     return buffer_ > default_handle_buffer && !memory.is_exhausted();
   }

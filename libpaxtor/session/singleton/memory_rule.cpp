@@ -25,10 +25,11 @@ auto memory_rule::on_reading(memory_reading now, std::uint64_t backlogs) -> verd
   const auto growth = now.used - without_backlog_;
   if (growth >= spare)
     result.allowance.longest = spare / short_queue_divisor;
+  const auto floor = std::max({spare, now.room / 2, min_floor});
   if (now.room > reserve / 2 || growth < min_floor || canary("FLOOR_TRUSTS_ALL_COUNTS"))
-    result.floor = std::clamp(now.room / 2, min_floor, max_floor);
+    result.floor = floor;
   else if (now.room > reserve / 4) // Only for queues with less than a quarter of the sum.
-    result.floor = std::min(backlogs + backlogs / 4, max_floor);
+    result.floor = std::min(backlogs + backlogs / 4, floor);
   result.next_reading =
     std::clamp<duration>(std::chrono::microseconds{now.room / bytes_per_microsecond},
                          std::chrono::milliseconds{1}, std::chrono::milliseconds{100});

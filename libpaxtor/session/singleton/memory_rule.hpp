@@ -56,19 +56,18 @@ struct backlog_allowance {
 /// can fill the memory.
 ///
 /// The growth may as well be the program's own data, or memory that its allocator keeps. So all
-/// queues share a *floor*, in which their counts are trusted. It ends only if the process keeps
-/// growing into the second half of the reserve while messages wait: first for the long queues, and
-/// in the last quarter for all.
+/// queues share a *floor*, in which their counts are trusted. It is as large as that room, and so
+/// shrinks with it. It ends only if the process keeps growing into the second half of the reserve
+/// while messages wait: first for the long queues, and in the last quarter for all.
 class memory_rule {
 public:
   /// The reserve is this part of all that the process has or can get. It takes what comes between
   /// two readings, and the protocol's own messages.
   static constexpr std::uint64_t reserve_divisor = 20;
   static constexpr std::uint64_t max_memory_reserve = std::uint64_t{256} << 20U;
-  static constexpr std::uint64_t short_queue_divisor = 64;
-  /// The floor is half of the room, within these bounds.
+  static constexpr std::uint64_t short_queue_divisor = 16;
+  /// Near the reserve, the floor is half of all room, and at least this.
   static constexpr std::uint64_t min_floor = std::uint64_t{2} << 20U;
-  static constexpr std::uint64_t max_floor = std::uint64_t{16} << 20U;
   /// Counts up to this part of the room are no backlog. Otherwise a few stuck messages would be
   /// charged with all that the program's own data grows.
   static constexpr std::uint64_t no_backlog_divisor = 1024;

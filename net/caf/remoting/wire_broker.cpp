@@ -100,15 +100,13 @@ bool wire_broker::is_full(const session::node_key& peer, const backlog* queue) {
   if (queue == nullptr)
     return false;
   const auto memory = queue->allowance();
-  if (!memory.is_short() && memory_gauge::all_backlogs() < session::max_wire_backlog)
+  if (!memory.is_short())
     return false;
   const auto* wire = wire_to(peer);
   if (wire == nullptr)
     return false;
   const auto scribe = by_id(wire->connection);
-  const auto waiting = wire->held.bytes() + (scribe ? backlog_of(&*scribe) : 0);
-  return !memory.has_room(waiting)
-         || (queue->is_for_singletons() && waiting >= session::max_wire_backlog);
+  return !memory.has_room(wire->held.bytes() + (scribe ? backlog_of(&*scribe) : 0));
 }
 
 void wire_broker::drop_elsewhere(handle actor, caf::message content) {
