@@ -118,7 +118,16 @@ TEST_CASE("R20: a node that waits learns where an instance is handed over as soo
   x.drain("a", false);
   x.drain("b");
   REQUIRE(x.notices<name_leaves>(x.user).empty());
-  x.start_last(x.b);
+  SUBCASE("from the entry of its start") {
+    x.start_last(x.b);
+  }
+  SUBCASE("from the next sync, if it has missed that") {
+    x.members[x.user].lose_effects = true;
+    x.start_last(x.b);
+    REQUIRE(x.notices<name_leaves>(x.user).empty());
+    x.members[x.user].lose_effects = false;
+    REQUIRE(x.until([&] { return !x.notices<name_leaves>(x.user).empty(); }));
+  }
   const auto news = x.notices<name_leaves>(x.user);
   REQUIRE(news.size() == 1);
   CHECK(news[0].where.grant == x.old.grant);
