@@ -510,6 +510,8 @@ void to_json(json& out, const drain_report& what) {
          {"staying", what.staying},  {"left", list_of(what.left)},     {"more", what.more}};
   out["failed"] = what.failed;
   out["failures"] = list_of(what.failures);
+  out["lost"] = what.lost;
+  out["losses"] = list_of(what.losses);
 }
 
 void to_json(json& out, const control_report& what) {

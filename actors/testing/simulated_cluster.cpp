@@ -236,6 +236,9 @@ void simulated_cluster::drain(const simulated_node& target) {
     report = ask<drain_report>(action, call, &target);
     return report.singletons == report.staying;
   });
+  if (report.lost > 0)
+    throw failure{"cannot " + action + " without loss: " + report.losses.front().name + ": "
+                  + report.losses.front().error};
   if (report.singletons == 0)
     return;
   std::vector<std::string> names;

@@ -1,5 +1,6 @@
 #include "libpaxtor/registry/image.hpp"
 #include "libpaxtor/registry/window.hpp"
+#include "test/unit/cluster_world.hpp"
 #include "test/unit/registry_fixture.hpp"
 
 namespace registry_drain_test {
@@ -127,6 +128,37 @@ TEST_CASE("a drained node's singleton ends there before it is started elsewhere"
   CHECK(w.told_of<name_gone>(client).empty());
   CHECK(w.drain(client, "a").singletons == 0);
   CHECK(w.end(old) == status::not_owner);
+}
+
+TEST_CASE("R5: a drain counts the hand-overs that lose work, until it is undone") {
+  std::uint64_t level = newest_level;
+  SUBCASE("at the newest level") {}
+  SUBCASE("not while a voter may be of 0.9.0") {
+    level = 6;
+  }
+  registry::test::cluster_world w{1, false, level};
+  const auto lose = [&](const std::string& name) {
+    w.ask(singleton_exited{w.from(w.hosts.at("h1")), key(name),
+                           token{w.query(query_name{key(name)})->token}, false,
+                           std::string{singleton_exited::loss_prefix} + "work left"});
+    w.check_image();
+  };
+  for (int i = 0; i < 30; ++i)
+    w.ask(resolve{w.from(w.caller), key(std::to_string(i)), registry::test::job()});
+  w.settle();
+  w.add_host("h2");
+  lose("0"); // It is not drained yet.
+  CHECK(w.drain("h1").lost == 0);
+  for (int i = 1; i <= 25; ++i)
+    lose(std::to_string(i));
+  w.settle();
+  const auto report = w.drain("h1", true);
+  CHECK(report.singletons == 0);
+  CHECK(report.lost == (level == 6 ? 0 : 25));
+  REQUIRE(report.losses.size() == (level == 6 ? 0 : 20));
+  CHECK((level == 6 || report.losses.front() == failed_move{"\"1\"", "h1", "work left"}));
+  w.ask(drain{w.from(w.caller), "h1", false});
+  CHECK(w.drain("h1").lost == 0);
 }
 
 TEST_CASE("a large drain goes in slices, and says that something stays only when it has seen all") {

@@ -59,13 +59,12 @@ std::string names_of(const drain_report& found, bool staying) {
 }
 
 /// Says, once each, what begins to move.
-void show_progress(const drain_report& found, drain_report& before) {
+void show_progress(const drain_report& found, const drain_report& before) {
   const auto& known = before.left;
   for (const auto& one : found.left)
     if (one.state == singleton_state::moving
         && std::find(known.begin(), known.end(), one) == known.end())
       mention(bare(one.name) + " (" + one.type + ") moves to " + show(one.to));
-  before = found;
 }
 
 /// Says what the hand-overs wait for that take long, a few of them, and each cause once.
@@ -132,9 +131,9 @@ struct drain_history {
   event_list seen;
   /// Describes the first start that has failed. Empty: none has.
   std::string failed_start{};
-  /// The hand-overs of the drained node that have lost work, and the first of them.
-  std::size_t losses = 0;
-  std::string first_loss{};
+  /// As in drain_report, which has none below level 7, and none that came after an instance's end.
+  std::uint64_t lost = 0;
+  std::vector<failed_move> losses{};
   std::uint64_t missed_events = 0;
 
   /// Call it at each look, because the cluster keeps only its latest events.
@@ -151,9 +150,8 @@ struct drain_history {
                          + printable(bare(one.key))
                          + " during the drain, so its build may be bad: " + printable(one.detail);
         if (one.kind == event_kind::singleton_ended && one.who.node == drained
-            && one.detail.starts_with(session::ended_with_loss) && losses++ == 0)
-          first_loss = printable(bare(one.key)) + ": "
-                       + printable(one.detail.substr(session::ended_with_loss.size()));
+            && one.detail.starts_with(session::ended_with_loss) && lost++ == 0)
+          losses = {{one.key, drained, one.detail.substr(session::ended_with_loss.size())}};
       }
       if (seen.events.size() < page_size)
         break;
@@ -167,29 +165,44 @@ struct drain_history {
       await<member_list>(node.system(), patience, [api = node.api(), patience](auto* self) {
         return api.members(self, {.deadline = patience});
       });
-    if (losses > 0 || !list)
+    if (lost > 0 || !list)
       return;
     const auto host = std::ranges::find(list->members, found.node_id, &node_report::node_id);
     if (host == list->members.end() || !host->open)
       return;
-    first_loss = printable(actors::late_overflow(*detail::call_sender::node_of(node.api()),
-                                                 node_id{found.node_id}, host->endpoint, began));
-    losses = first_loss.empty() ? 0 : 1;
+    const auto loss = actors::late_overflow(*detail::call_sender::node_of(node.api()),
+                                            node_id{found.node_id}, host->endpoint, began);
+    if (!loss.empty())
+      note_loss({{}, found.node, loss});
   }
 
-  /// Empty: all went well.
-  [[nodiscard]] std::string problems() const {
-    if (losses == 0)
-      return failed_start;
-    return std::to_string(losses) + " of the singletons did not finish their work, such as "
-           + first_loss + ". The log of its host has the details"
-           + (first_loss.find("work left") != std::string::npos
-                ? ". If its work never ends, as a poller's, give its type the option "
-                  "quits_when_ready"
-                : "")
-           + (failed_start.empty() ? "" : ". Also, " + failed_start);
+  /// The cluster has given up the node's session, and its instances were killed.
+  void note_new_session(const drain_report& before, const drain_report& found) {
+    if (before.session != found.session && before.singletons > 0)
+      note_loss({{}, found.node, "the node was restarted or lost its lease during the drain"});
+  }
+
+  void note_loss(failed_move loss) {
+    if (lost++ == 0)
+      losses = {std::move(loss)};
+  }
+
+  void add_losses_to(drain_report& found) const {
+    if (found.lost > 0)
+      return;
+    found.lost = lost;
+    found.losses = losses;
   }
 };
+
+/// REQUIRES: `found.lost > 0`.
+std::string describe_losses(const drain_report& found) {
+  const auto& first = found.losses.front();
+  return std::to_string(found.lost) + " of the singletons did not finish their work, such as "
+         + (first.name.empty() ? "this" : printable(bare(first.name))) + ": "
+         + printable(first.error) + ". The log of node " + printable(found.node)
+         + " has the details. It hosts no singletons now, so stopping it loses nothing more";
+}
 
 /// The actor types that no other host runs in the build of this node. A build that is not known
 /// counts as one of its own.
@@ -316,7 +329,7 @@ int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
   for (bool first = true;; first = false) {
     const auto left =
       std::max(std::chrono::ceil<milliseconds>(deadline - clock::now()), milliseconds{1000});
-    const auto found = ask_cluster<drain_report>(*node, left, [&](caf::event_based_actor* self) {
+    auto found = ask_cluster<drain_report>(*node, left, [&](caf::event_based_actor* self) {
       return admin{node->api()}.drain(self, args.node,
                                       {.undo = args.undo, .deadline = left, .retry = first});
     });
@@ -327,12 +340,17 @@ int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
     if (args.undo)
       return finish(args, found);
     history.read_on(*node, args.node, left);
+    history.note_new_session(before, found);
     if (found.drained && found.singletons == 0) {
       if (!first)
         history.ask_host(*node, found, deadline - patience, patience);
-      const auto problems = history.problems();
-      if (args.strict && !problems.empty())
-        return fail_with(args, found, "all singletons have moved, but " + problems, exit_failure);
+      history.add_losses_to(found);
+      const auto& failed_start = history.failed_start;
+      if (args.strict && !failed_start.empty() && found.lost == 0)
+        return fail_with(args, found, "all singletons have moved, but " + failed_start,
+                         exit_failure);
+      if (!failed_start.empty())
+        complain("warning: " + failed_start, exit_ok);
       if (const auto unhandled =
             args.strict ? unhandled_messages(*node, args.node, deadline, patience) : "";
           !unhandled.empty())
@@ -341,8 +359,8 @@ int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
                            + ". See paxtor messages --summary. Then drop them, or run paxtor drain "
                              "--undo and move their singletons back with paxtor singleton move",
                          exit_failure);
-      if (!problems.empty())
-        complain("warning: " + problems, exit_ok);
+      if (found.lost > 0)
+        return fail_with(args, found, describe_losses(found), exit_failure);
       if (history.missed_events > 0)
         complain("warning: the cluster was too busy to check every move: look for lost messages in "
                  "the log of node "
@@ -354,6 +372,7 @@ int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
       show_progress(found, before);
       slow.explain(*node, found);
     }
+    before = found;
     if (found.singletons > 0 && found.singletons == found.staying)
       return fail_with(
         args, found,
@@ -381,15 +400,16 @@ void add_drain_command(CLI::App& app, command_line& line) {
   sub->add_option("NODE", args->node, "the node's name")->required();
   sub->add_flag("--undo", args->undo, "let the node accept singletons again");
   sub->add_flag("--strict", args->strict,
-                "exit with 1 if a singleton loses work, if any host fails to start one, even if "
-                "another one can, or if waiting durable messages may need this node's build");
+                "also exit with 1 if any host fails to start a singleton, even if another one can, "
+                "or if waiting durable messages may need this node's build");
   add_query_flags(*sub, *args);
   sub->footer(
     R"(The node accepts no new singletons until it is restarted or you run --undo. Each singleton
 on it moves: senders buffer their messages, the singleton handles those it already has and
 answers its open requests, gets an exit message (so it can save its state), and a new
-instance starts on another node. Two instances never run at once. One that takes longer than its
-host's move_timeout (30 s) is killed, and the drain reports its lost messages. A singleton that no
+instance starts on another node. Two instances never run at once. The host waits as long as an
+instance makes progress, and for its move_timeout (30 s) if it makes none. Any loss of work or
+messages fails the drain (status 1), and each later one until --undo. A singleton that no
 other node can host keeps running (status 1, with its name on stderr). If one cannot be
 started on any other node, it starts here again, and the drain stops (status 1). Locks do not
 move: a singleton's locks end when it moves, and the others when the node leaves. The drain

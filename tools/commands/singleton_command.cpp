@@ -96,8 +96,9 @@ int tell_outcome(const singleton_args& args, const key& name, const control_repo
   return trouble.empty() ? exit_ok : complain("the " + about + " " + trouble, exit_failure);
 }
 
-void warn_of_lost_work(client& node, const key& name, std::uint64_t token,
-                       std::chrono::steady_clock::time_point deadline) {
+/// True if it has told of a loss.
+bool tell_lost_work(client& node, const key& name, std::uint64_t token,
+                    std::chrono::steady_clock::time_point deadline) {
   using std::chrono::milliseconds;
   const auto left = std::max(
     std::chrono::ceil<milliseconds>(deadline - std::chrono::steady_clock::now()), milliseconds{1});
@@ -110,13 +111,16 @@ void warn_of_lost_work(client& node, const key& name, std::uint64_t token,
              "did not answer: "
                + describe(history.error()),
              exit_ok);
-    return;
+    return false;
   }
   for (const auto& owner : history->owners)
-    if (owner.token == token && owner.detail.starts_with(session::ended_with_loss))
-      complain("warning: the old instance did not finish its work: "
+    if (owner.token == token && owner.detail.starts_with(session::ended_with_loss)) {
+      complain("the old instance did not finish its work: "
                  + printable(owner.detail.substr(session::ended_with_loss.size())),
-               exit_ok);
+               exit_failure);
+      return true;
+    }
+  return false;
 }
 
 int run_singleton_order(const singleton_args& args, std::chrono::milliseconds patience) {
@@ -140,9 +144,12 @@ int run_singleton_order(const singleton_args& args, std::chrono::milliseconds pa
             return node->api().why(self, name, {.deadline = patience});
           }).singleton;
   }
-  if (ordered.singleton && ordered.singleton->state == singleton_state::stopping)
-    warn_of_lost_work(*node, name, ordered.singleton->token, deadline);
-  return tell_outcome(args, name, ordered, now);
+  const bool has_lost = ordered.singleton
+                        && (ordered.singleton->state == singleton_state::stopping
+                            || ordered.singleton->state == singleton_state::moving)
+                        && tell_lost_work(*node, name, ordered.singleton->token, deadline);
+  const auto status = tell_outcome(args, name, ordered, now);
+  return has_lost ? exit_failure : status;
 }
 
 void add_order(CLI::App& parent, command_line& line, singleton_order order, const char* word,
@@ -164,7 +171,8 @@ void add_singleton_command(CLI::App& app, command_line& line) {
     app.add_subcommand("singleton", "Stop, restart or move a singleton, or lift its quarantine");
   sub->require_subcommand(1);
   sub->footer(
-    R"(An instance ends as in a drain: it handles the messages that it has, within move_timeout.
+    R"(An instance ends as in a drain: it first handles the messages that it has. If work or messages
+are lost, the status is 1.
 
 Example:
   paxtor singleton move billing shop-2)");

@@ -21,12 +21,12 @@ public:
 
   /// Wants the node named `node` empty of singletons, before it is stopped. It gets no new ones;
   /// each that another node can host moves there: messages wait at their senders, it ends behind
-  /// the last that it got, and starts anew. Within move_timeout nothing is lost, and each
-  /// sender's order is kept. Answers at once, with a `drain_report` of what is left: ask again
-  /// until `singletons` is 0. `staying` of them found no other host, and run on. If `failed` is
-  /// above 0, a singleton could not be started elsewhere and the drain has halted. Locks do not
-  /// move: their owners are the node's own actors. Holds as long as the node's process lives, or
-  /// until it is undone.
+  /// the last that it got, and starts anew. Each sender's order is kept, and no instance is cut
+  /// off while it makes progress. Answers at once, with a `drain_report` of what is left: ask
+  /// again until `singletons` is 0. `staying` of them found no other host, and run on. If `failed`
+  /// is above 0, a singleton could not be started elsewhere and the drain has halted. If `lost` is
+  /// above 0, work or messages were lost. Locks do not move: their owners are the node's own
+  /// actors. Holds as long as the node's process lives, or until it is undone.
   /// ERRORS: outcome_unknown.
   template <class Self>
   auto drain(Self&& self, std::string node, const drain_options& options = {}) const {

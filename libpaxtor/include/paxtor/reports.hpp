@@ -642,10 +642,10 @@ struct drained_singleton {
   void fields(auto& archive) { archive(name, type, state, to, stays); }
 };
 
-/// A singleton that could not be started where it was to move.
+/// A singleton that could not be started where it was to move, or whose hand-over has lost work.
 struct failed_move {
   std::string name; ///< cut as in drained_singleton
-  std::string node; ///< the last one that tried
+  std::string node; ///< the last one that tried, or the one that has lost the work
   std::string error;
 
   bool operator==(const failed_move&) const = default;
@@ -667,10 +667,14 @@ struct drain_report {
   /// Moves that have failed. Above 0, the drain has halted: see drain_options::retry.
   std::uint64_t failed = 0;
   std::vector<failed_move> failures{}; ///< the first 20
+  /// Hand-overs that have lost work or messages. The drain goes on, but has failed. The count
+  /// lasts until the drain is undone. It is 0 below the cluster's feature level 7.
+  std::uint64_t lost = 0;
+  std::vector<failed_move> losses{}; ///< the first 20
   bool operator==(const drain_report&) const = default;
   void fields(auto& archive) {
     archive(node, node_id, session, drained, singletons, moving, staying, left, more, failed,
-            failures);
+            failures, lost, losses);
   }
 };
 

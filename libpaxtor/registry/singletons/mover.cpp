@@ -55,6 +55,8 @@ void mover::drain(index at, session& host, bool on, bool retry) {
     on_host_changed(at, host);
   bool repeated = host.drained;
   sessions_.drain(host, on);
+  if (!on)
+    losses_.erase(host.id);
   if (halted_.contains(host.id)) {
     if (on && !retry)
       return;
@@ -150,6 +152,10 @@ drain_report mover::describe_drain(const session& host) const {
   if (const auto halted = halted_.find(host.id); halted != halted_.end()) {
     result.failed = halted->second.failed;
     result.failures = halted->second.failures;
+  }
+  if (const auto losses = losses_.find(host.id); losses != losses_.end()) {
+    result.lost = losses->second.failed;
+    result.losses = losses->second.failures;
   }
   result.more = result.singletons > result.left.size();
   return result;
@@ -307,9 +313,16 @@ void mover::on_declined(index at, name_it entry, const move_declined& report, ef
 }
 
 void mover::on_exited(name_it entry, const std::string& reason) {
+  if (!reason.starts_with(singleton_exited::loss_prefix))
+    return;
   const auto& [name, record] = *entry;
-  if (is_moved_by_leader(record) && reason.starts_with(singleton_exited::loss_prefix))
-    set_back({brief(name.text()), sessions_.find(record.host())->name, reason});
+  const auto& host = *sessions_.find(record.host());
+  if (is_moved_by_leader(record))
+    set_back({brief(name.text()), host.name, reason});
+  if (sessions_.drained().contains(host.id) && sessions_.level() >= drain_losses_level
+      && !canary("DRAIN_HIDES_LOSS"))
+    losses_[host.id].add(
+      {brief(name.text()), host.name, reason.substr(singleton_exited::loss_prefix.size())});
 }
 
 void mover::set_back(failed_move failure) {
@@ -325,6 +338,11 @@ void mover::set_back(failed_move failure) {
 
 // -- failed moves ---------------------------------------------------------------------------------
 
+void mover::bad_moves::add(failed_move failure) {
+  if (++failed <= max_failed_moves_listed)
+    failures.push_back(std::move(failure));
+}
+
 void mover::fail_move(name_it entry, const std::string& error) {
   auto* origin = sessions_.find_open(entry->second.origin());
   if (origin == nullptr)
@@ -337,16 +355,15 @@ void mover::fail_move(name_it entry, const std::string& error) {
     set_back(last_failed_move_);
   if (!origin->drained || canary("FAILED_DRAIN_GOES_ON"))
     return;
-  auto& halted = halted_[origin->id];
-  if (++halted.failed <= max_failed_moves_listed)
-    halted.failures.push_back(last_failed_move_);
+  halted_[origin->id].add(last_failed_move_);
   origin->sweep = {};
 }
 
 const char* mover::audit() const {
-  for (const auto& [id, halted] : halted_)
-    if (!sessions_.drained().contains(id))
-      return "I55";
+  for (const auto* rows : {&halted_, &losses_})
+    for (const auto& [id, row] : *rows)
+      if (!sessions_.drained().contains(id))
+        return "I55";
   return nullptr;
 }
 
@@ -388,34 +405,43 @@ void mover::load_totals(image_reader& in) {
 }
 
 // The list also has a row, without failures, for each other session that a singleton moves from.
+// Rows of losses follow, each behind the id of no session. Below level 7 there are none.
 void mover::save_drains(image_writer& out) const {
   auto rows = halted_;
   for (const auto& [id, host] : sessions_.all())
     if (!host.outgoing.empty())
       rows.try_emplace(id);
-  out.number(rows.size());
-  for (const auto& [id, row] : rows) {
+  const auto save_row = [&out](session_id id, const bad_moves& row) {
     out.id(id);
     out.number(row.failed);
     out.number(row.failures.size());
     for (const auto& failure : row.failures)
       save_failure(out, failure);
+  };
+  out.number(rows.size() + losses_.size());
+  for (const auto& [id, row] : rows)
+    save_row(id, row);
+  for (const auto& [id, row] : losses_) {
+    out.id(session_id{});
+    save_row(id, row);
   }
 }
 
 bool mover::load_drains(image_reader& in) {
   for (auto left = in.count(); left > 0 && in.ok(); --left) {
-    const auto* host = sessions_.find_open(in.id<session_id>());
-    halted_drain row;
+    const auto first = in.id<session_id>();
+    const bool is_loss = !first.valid() && sessions_.level() >= drain_losses_level;
+    const auto* host = sessions_.find_open(is_loss ? in.id<session_id>() : first);
+    bad_moves row;
     row.failed = in.number();
     row.failures.resize(
       in.number_upto(std::min<std::uint64_t>(row.failed, max_failed_moves_listed)));
     for (auto& failure : row.failures)
       failure = load_failure(in);
-    if (host == nullptr || (row.failed == 0 && host->outgoing.empty()))
+    if (host == nullptr || (row.failed == 0 && (is_loss || host->outgoing.empty())))
       return false;
     if (row.failed > 0)
-      halted_[host->id] = std::move(row);
+      (is_loss ? losses_ : halted_)[host->id] = std::move(row);
   }
   return in.ok();
 }

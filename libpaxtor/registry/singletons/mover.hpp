@@ -19,6 +19,8 @@ namespace paxtor::registry {
 
 /// How many failed moves a drain lists.
 inline constexpr std::size_t max_failed_moves_listed = 20;
+/// From this level on, a drain counts its losses.
+inline constexpr std::uint64_t drain_losses_level = 7;
 
 /// The refusal of an operator's order: "the singleton NAME " and `why`.
 [[nodiscard]] refusal refuse_order(const term& name, const std::string& why);
@@ -65,7 +67,7 @@ public:
   void on_host_ended(index at, const session& node, end_reason reason, const std::string& detail);
   /// R22: the host keeps an instance whose move was offered.
   void on_declined(index at, name_it entry, const move_declined& report, effect_list& out);
-  /// R22: the instance has ended. An automatic move that has lost work has failed.
+  /// The instance has ended. If that has lost work, its drain or its automatic move has failed.
   void on_exited(name_it entry, const std::string& reason);
   [[nodiscard]] const balance_round& round() const { return round_; }
   [[nodiscard]] const host_crashes& crashes() const { return crashes_; }
@@ -73,7 +75,10 @@ public:
   /// If the singleton is `starting` after a move, records that the move has failed on its present
   /// host. A drain that began the move halts.
   void fail_move(name_it entry, const std::string& error);
-  void end_session(session_id ended) { halted_.erase(ended); }
+  void end_session(session_id ended) {
+    halted_.erase(ended);
+    losses_.erase(ended);
+  }
 
   /// The broken invariant, or null.
   [[nodiscard]] const char* audit() const;
@@ -86,10 +91,12 @@ public:
   [[nodiscard]] bool load_drains(image_reader& in);
 
 private:
-  struct halted_drain {
+  struct bad_moves {
     std::uint64_t failed = 0;
     /// The first `max_failed_moves_listed` of them.
     std::vector<failed_move> failures;
+
+    void add(failed_move failure);
   };
 
   [[nodiscard]] bool has_rounds() const { return sessions_.level() >= balance_level; }
@@ -103,7 +110,9 @@ private:
   sessions& sessions_;
   names& names_;
   /// Open, drained sessions from which a move has failed.
-  std::map<session_id, halted_drain> halted_;
+  std::map<session_id, bad_moves> halted_;
+  /// Open, drained sessions on which a hand-over has lost work since their drain began.
+  std::map<session_id, bad_moves> losses_;
   std::uint64_t failed_moves_ = 0;
   failed_move last_failed_move_;
   /// It stays empty below level 5.

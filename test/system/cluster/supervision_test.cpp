@@ -156,33 +156,37 @@ TEST_CASE("supervision: a strict drain fails if a start has failed, even if all 
   CHECK(cluster.run("drain", {"--strict", "risky-old"}).status == 0);
 }
 
-TEST_CASE("supervision: a drain tells of a killed instance, and a strict one fails") {
+TEST_CASE("supervision: a killed instance fails a drain, and an operator's restart") {
   service cluster;
   cluster.add_host("risky-1", {"PAXTOR_MOVE_TIMEOUT=300ms"});
   cluster.start_singletons(2, "stubborn");
   cluster.add_host("risky-2", {"PAXTOR_MOVE_TIMEOUT=300ms"});
-  const auto strict = cluster.run("drain", {"--strict", "risky-1"});
-  CHECK(strict.status == 1);
-  CHECK(contains(strict.err, "2 of the singletons did not finish their work"));
+  const auto drained = cluster.run("drain", {"risky-1"});
+  CHECK(drained.status == 1);
+  CHECK(contains(drained.err, "2 of the singletons did not finish their work"));
+  CHECK(contains(drained.err, "it was killed at move_timeout"));
+  // The first command may have timed out before the loss.
+  const auto again = cluster.run("drain", {"risky-1", "--json"});
+  CHECK(again.status == 1);
+  CHECK(again.json()["lost"] == 2);
+  CHECK(again.json()["singletons"] == 0);
   const auto restart = cluster.order({"restart", "n0"});
-  CHECK(restart.status == 0);
+  CHECK(restart.status == 1);
   CHECK(contains(restart.err, "did not finish its work"));
-  cluster.add_host("risky-3");
-  const auto plain = cluster.run("drain", {"risky-2"});
-  CHECK(plain.status == 0);
-  CHECK(contains(plain.err, "it was killed at move_timeout"));
+  CHECK(cluster.run("drain", {"risky-1", "--undo"}).status == 0);
+  CHECK(cluster.run("drain", {"risky-1"}).status == 0);
 }
 
 TEST_CASE("supervision: a drain that waits says for what, and names the option") {
   service cluster;
-  cluster.add_host("risky-1", {"PAXTOR_MOVE_TIMEOUT=24s"});
+  cluster.add_host("risky-1", {"PAXTOR_MOVE_TIMEOUT=12s"});
   cluster.start_singletons(1, "long-poller");
   cluster.add_host("risky-2");
-  const auto strict = cluster.run("drain", {"--strict", "risky-1"});
-  CHECK(strict.status == 1);
-  CHECK(contains(strict.err, "n0: its hand-over waits for a reply or lock that it has asked for"));
-  CHECK(contains(strict.err, "as a poller's, give its type the option quits_when_ready"));
-  CHECK_FALSE(contains(strict.err, "move_timeout"));
+  const auto drained = cluster.run("drain", {"risky-1"});
+  CHECK(drained.status == 1);
+  CHECK(contains(drained.err, "n0: its hand-over waits for a reply or lock that it has asked for"));
+  CHECK(contains(drained.err, "as in a poller, give its type the option quits_when_ready"));
+  CHECK_FALSE(contains(drained.err, "move_timeout"));
 }
 
 TEST_CASE("supervision: why and top show a slow start after its instance has ended") {
