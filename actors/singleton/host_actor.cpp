@@ -22,6 +22,7 @@
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "net/caf/remoting/broker.hpp"
+#include "net/caf/runtime/mailbox_mark.hpp"
 #include "net/caf/runtime/open_request.hpp"
 #include "net/caf/runtime/streams.hpp"
 #include "net/caf/runtime/type_facts.hpp"
@@ -68,7 +69,7 @@ host_actor::host_actor(caf::actor_config& cfg, std::string node, net::parking_un
   durable_start_.meters =
     meters ? std::move(meters) : std::make_shared<type_meters>(make_type_meters(home_system()));
   durable_start_.verifies_saves = verifies_all_saves(home_system());
-  // Up to half goes to callers' open requests, and the last save needs the rest.
+  // Its last save needs the rest of the time behind its exit message.
   durable_start_.reply_patience =
     std::chrono::duration_cast<std::chrono::milliseconds>(limits.move_timeout / 3);
 }
@@ -150,10 +151,17 @@ caf::behavior host_actor::make_behavior() {
         std::chrono::floor<std::chrono::milliseconds>(boot_now() - late_overflow_at_);
       return age.count() <= ms ? late_overflow_ : std::string{};
     },
-    [this](leaving_atom, std::int64_t grace_ms) {
+    [this](leaving_atom, std::int64_t grace_ms, bool waits_for_successor) {
       host_.on_leaving(boot_now(), std::chrono::milliseconds{grace_ms});
+      if (!waits_for_successor)
+        host_.on_no_successor(boot_now());
       tick();
     },
+    [this](leaving_atom) {
+      await_last_instance();
+      return caf::delegated<leaving_atom, std::uint64_t>{};
+    },
+    [this](leaving_atom, const caf::actor& asker) { mark_mailboxes(asker); },
     [this](made_atom) { adopt_made(); },
     [](caf::get_atom) {},
     [this](failures_atom, const std::string& name, std::uint64_t grant) {
@@ -172,8 +180,9 @@ caf::behavior host_actor::make_behavior() {
         host_.on_initialized(boot_now(), known->first);
       flush();
     },
-    [this](surveyed_atom, caf::actor_id id, bool is_for_hand_over, int pass, net::work_kinds work) {
-      on_surveyed(local_actor_id{id}, {is_for_hand_over, pass, work});
+    [this](surveyed_atom, caf::actor_id id, bool is_for_hand_over, int pass, net::work_kinds work,
+           std::uint64_t awaited_replies) {
+      on_surveyed(local_actor_id{id}, {is_for_hand_over, pass, work, awaited_replies});
       flush();
     },
     [this](retire_instance_atom, caf::actor_id id) {
@@ -232,6 +241,7 @@ void host_actor::on_exit() {
   log_slow_requests();
   host_ = session::host{};
   first_calls_.clear();
+  await_last_instance_.clear();
   for (const auto& starter : starts_->close())
     caf::anon_send(starter, quit_atom::value);
   io_watch_.reset();
@@ -273,12 +283,17 @@ void host_actor::on_down(const caf::down_msg& down) {
                "answered");
   if (mailboxes_ && state.refused() > 0)
     mailboxes_->on_dropped(state.key(), state.refused(), "the instance was ending");
+  const auto key = state.key();
   const net::guest last{std::move(known->second.actor)};
   instances_.erase(known); // The front has the actor, too.
   // The history should say who wanted this end, and not only that it was orderly.
-  host_.on_exited(
+  const auto loss = host_.on_exited(
     boot_now(), id, failed,
     failed || asked == stop_reason::none ? own_reason : "asked to end: " + to_string(asked), lost);
+  if (loss.empty())
+    return;
+  losses_in_leave_ += host_.is_leaving() ? 1 : 0;
+  log_.warn("the hand-over of a singleton has lost work", {{"name", key}, {"why", loss}});
 }
 
 std::optional<session::peer_id> host_actor::sending_peer() {
@@ -318,6 +333,23 @@ void host_actor::on_stop(const stop_singletons& order) {
     host_.on_stop(now, id, order.cause, order.reason);
 }
 
+void host_actor::await_last_instance() {
+  // An asker repeats its request after a timeout.
+  constexpr std::size_t most_kept = 16;
+  if (await_last_instance_.size() == most_kept)
+    await_last_instance_.pop_front();
+  await_last_instance_.push_back(make_response_promise());
+  flush();
+}
+
+void host_actor::mark_mailboxes(const caf::actor& asker) const {
+  const std::shared_ptr<void> passed{
+    nullptr, [asker](void*) { caf::anon_send(asker, leaving_atom::value); }};
+  for (const auto& [id, running] : instances_)
+    if (auto* actor = dynamic_cast<caf::scheduled_actor*>(running.actor->get()))
+      net::put_mark(*actor, [passed] {});
+}
+
 void host_actor::tick() {
   const auto now = boot_now();
   if (lease_)
@@ -342,6 +374,9 @@ void host_actor::flush() {
   for (auto outputs = host_.take_output(); !outputs.empty(); outputs = host_.take_output())
     for (const auto& output : outputs)
       std::visit([this](const auto& alternative) { carry_out(alternative); }, output);
+  if (!await_last_instance_.empty() && !host_.has_instances())
+    for (auto& promise : std::exchange(await_last_instance_, {}))
+      promise.deliver(leaving_atom::value, losses_in_leave_);
   const auto due = host_.next_wake();
   if (!due || (!timers_.empty() && *timers_.begin() <= *due))
     return;
@@ -398,6 +433,10 @@ void host_actor::carry_out(const session::host_output::kill& output) {
               "are lost",
               {{"name", output.name.text()}, {"reason", to_string(output.reason)}});
   const auto& running = instances_.at(output.instance);
+  if (!output.overdue && host_.is_leaving())
+    log_.warn("killing a singleton that has not quit, because its node must stop; its unsaved "
+              "state and its mailbox are lost",
+              {{"name", output.name.text()}, {"reason", to_string(output.reason)}});
   running.state->set_reason(output.reason);
   kill_with_children(running.actor);
 }
@@ -498,7 +537,11 @@ void host_actor::carry_out(const session::host_output::ended& output) {
 
 void host_actor::carry_out(const session::host_output::declined& output) {
   if (const auto known = instances_.find(output.instance); known != instances_.end()) {
-    known->second.state->allow_jobs();
+    // It may have ignored an exit message.
+    auto& state = *known->second.state;
+    state.set_reason(stop_reason::none);
+    state.set_exit_patience(std::chrono::milliseconds::max());
+    state.allow_jobs();
     log_.info("a move of the automatic rebalance is called off",
               {{"name", output.name.text()}, {"why", output.reason}});
   }

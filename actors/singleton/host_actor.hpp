@@ -7,6 +7,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -19,6 +20,7 @@
 #include <caf/actor_addr.hpp>
 #include <caf/actor_control_block.hpp>
 #include <caf/error.hpp>
+#include <caf/response_promise.hpp>
 
 #include <paxtor/config.hpp>
 #include <paxtor/message_type.hpp>
@@ -77,7 +79,13 @@ using passage_atom = detail::atom<"pxPassage">;
 /// came too late for the reason of its singleton's end. It is empty if none did.
 using overflow_atom = detail::atom<"pxOverflow">;
 
-/// Its node -> host: (leaving_atom, the grace period in ms). See session::host::on_leaving.
+/// Its node -> host:
+/// - (leaving_atom, the grace period in ms, it waits for a successor). See `on_leaving` and
+///   `on_no_successor` of session::host.
+/// - (leaving_atom) is answered when no instance is left: (leaving_atom, how many hand-overs have
+///   lost work since the node began to leave).
+/// - (leaving_atom, actor). That actor gets (leaving_atom) when each instance has handled what is
+///   in its mailbox now.
 using leaving_atom = detail::atom<"pxLeaving">;
 
 /// Agent of any node -> host: (failures_atom, name, token). How often the singleton has failed in a
@@ -96,7 +104,8 @@ using count_atom = detail::atom<"pxCount">;
 /// To the host: (initialized_atom, actor id). The instance's actor function has returned or thrown.
 using initialized_atom = detail::atom<"pxInited">;
 
-/// To the host: (surveyed_atom, actor id, it is for a hand-over, pass, net::work_kinds).
+/// To the host: (surveyed_atom, actor id, it is for a hand-over, pass, net::work_kinds,
+/// the number of awaited replies).
 using surveyed_atom = detail::atom<"pxSurveyed">;
 
 /// Starter -> host: the start_queue has singletons that are made.
@@ -147,6 +156,8 @@ private:
     time_point since{};
     /// The latest pass has found that it runs a handler.
     bool in_handler = false;
+    /// Or that it is blocked, and so in an `.await`.
+    bool awaits = false;
   };
 
   struct busy_child {
@@ -187,6 +198,8 @@ private:
   [[nodiscard]] const caf::strong_actor_ptr& front_of(instance& running);
   void on_handle_request(handle_question question, std::optional<net::offered_call> call = {});
   void on_stop(const stop_singletons& order);
+  void await_last_instance();
+  void mark_mailboxes(const caf::actor& asker) const;
   void tick();
   /// Tells the agent when CAF's I/O thread stalls or recovers, and sets the next check.
   void check_io();
@@ -245,6 +258,8 @@ private:
   // -- host_stalls.cpp ---------------------------------------------------------------------------
   /// Call it once in each pass.
   void look_for_stall(instance& running);
+  /// Tells `host_` of the instance and its children, if they have been silent for a few passes.
+  void report_stall(const instance& running);
   /// A pass begins with this. False: call it again, for the next `most` children.
   [[nodiscard]] bool look_at_children(int most);
   /// `member` is the instance or one of its children, and has work.
@@ -279,6 +294,8 @@ private:
   /// The latest overflow that no end of a singleton has told, and when it was reported.
   std::string late_overflow_;
   time_point late_overflow_at_;
+  std::uint64_t losses_in_leave_ = 0;
+  std::deque<caf::response_promise> await_last_instance_;
   std::shared_ptr<const detail::lease_view> lease_;
   /// Null: the mailboxes of instances have no limit.
   std::shared_ptr<const net::mailbox_settings> mailboxes_;

@@ -54,7 +54,8 @@ void host_actor::probe_member(const instance& running, const caf::strong_actor_p
     silent = {};
   if (++silent.passes == 1)
     silent.since = boot_now();
-  silent.in_handler = !net::waits_for_message(member)
+  silent.awaits = net::waits_for_message(member);
+  silent.in_handler = !silent.awaits
                       && (net::runs_handler(*member->get())
                           || (!is_child && running.limit && running.limit->is_in_turn()));
   if (traffic.is_probing() || (running.durable && !is_child))
@@ -68,8 +69,9 @@ bool host_actor::look_at_children(int most) {
   auto page = children_of_instances(system(), next_child_, most);
   for (auto& [root, child] : page.children) {
     const auto running = instances_.find(root);
+    // A child that is blocked is idle, or holds up a survey with an `.await`.
     if (running != instances_.end() && !net::has_ended(child.get())
-        && !net::waits_for_message(child)) {
+        && (!net::waits_for_message(child) || host_.is_surveyed(root))) {
       auto& busy = running->second.busy_children[child->id()];
       busy.is_seen = true;
       probe_member(running->second, child, *busy.traffic, busy.silent);
@@ -97,6 +99,22 @@ std::optional<stalled_key> host_actor::stall_of(const instance& running, std::ui
   return first;
 }
 
+void host_actor::report_stall(const instance& running) {
+  const auto report = [&](const net::instance_traffic& traffic, const silence& silent,
+                          session::stall_cause cause) {
+    if (silent.passes < passes_until_why_tells || !traffic.is_probing())
+      return;
+    host_.on_stalled(boot_now(), local_actor_id{running.actor->id()}, silent.since, cause);
+  };
+  // An instance that only waits for a thread will go on.
+  if (running.silent.awaits)
+    report(*running.traffic, running.silent, session::stall_cause::await);
+  else if (running.silent.in_handler)
+    report(*running.traffic, running.silent, session::stall_cause::handler);
+  for (const auto& [id, child] : running.busy_children)
+    report(*child.traffic, child.silent, session::stall_cause::child);
+}
+
 void host_actor::look_for_stall(instance& running) {
   auto& traffic = *running.traffic;
   if (running.limit && running.state->group() != 0)
@@ -114,15 +132,7 @@ void host_actor::look_for_stall(instance& running) {
   std::erase_if(running.busy_children, [](const auto& child) { return !child.second.is_seen; });
   for (auto& [id, child] : running.busy_children)
     child.is_seen = false;
-  // An instance that only waits for a thread will go on.
-  if (const auto early = stall_of(running, passes_until_why_tells);
-      early && (is_blocked || early->in_handler)) {
-    // A kill cannot interrupt a handler, and would only lose the messages behind it.
-    const bool awaits = !early->in_child && is_blocked;
-    const auto now = boot_now();
-    host_.on_stalled(now, local_actor_id{running.actor->id()},
-                     now - std::chrono::seconds{early->seconds}, awaits);
-  }
+  report_stall(running);
   const auto stall = stall_of(running, passes_until_stalled);
   const bool was_stalled = std::exchange(running.is_stalled, stall.has_value());
   if (was_stalled && !stall)

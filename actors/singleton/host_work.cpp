@@ -36,20 +36,24 @@ public:
   ~work_survey() {
     if (const auto host = caf::actor_cast<caf::actor>(host_))
       caf::anon_send(host, surveyed_atom::value, instance_, order_.is_for_hand_over, order_.pass,
-                     work_.load());
+                     work_.load(), awaited_replies_.load());
   }
 
   /// A parent answers before its children, so they have got all jobs that it passes on. A blocking
   /// actor cannot be asked, and may loop until its exit message, so it holds up no hand-over.
   static void ask(const std::shared_ptr<work_survey>& survey, caf::abstract_actor& member,
                   bool counts_new_messages) {
-    const auto on_result = [survey, &member](net::work_kinds work) {
+    auto* scheduled = dynamic_cast<caf::scheduled_actor*>(&member);
+    const auto on_result = [survey, &member, scheduled](net::work_kinds work) {
       survey->work_ |= work;
-      if (work == 0 && survey->order_.asks_children)
+      if ((work & net::work_kind::own_requests) != 0)
+        survey->awaited_replies_ += net::count_awaited_replies(*scheduled);
+      // A hand-over also waits for the backlog of a child whose reply the parent waits for.
+      if (survey->order_.asks_children && (work == 0 || survey->order_.is_for_hand_over))
         for (const auto& child : children_of(member))
           ask(survey, *child->get(), !survey->order_.is_for_hand_over);
     };
-    if (auto* scheduled = dynamic_cast<caf::scheduled_actor*>(&member))
+    if (scheduled != nullptr)
       (counts_new_messages ? net::look_for_any_work : net::look_for_work)(*scheduled, on_result);
     else if (auto* blocking = dynamic_cast<caf::blocking_actor*>(&member))
       on_result(!survey->order_.is_for_hand_over && !blocking->mailbox().blocked()
@@ -62,6 +66,7 @@ private:
   caf::actor_id instance_;
   session::survey_order order_;
   std::atomic<net::work_kinds> work_ = 0;
+  std::atomic<std::uint64_t> awaited_replies_ = 0;
 };
 
 bool children_wait_for_messages(const caf::abstract_actor& parent) {
@@ -87,11 +92,14 @@ bool holds_lock(const lock_holders& holders, const caf::abstract_actor& actor) {
 
 session::instance_reading host_actor::reading_of(const instance& running) const {
   const auto& state = *running.state;
+  const auto owed = running.traffic->open_requests();
+  const auto unhandled = running.limit ? running.limit->unhandled_bytes() : 0;
   return {.is_durable = running.durable,
           .quits_when_ready = state.quits_when_ready(),
           .has_children = state.group() != 0,
-          .owes_replies = running.traffic->has_open_requests(),
-          .has_unhandled_messages = running.limit && running.limit->has_unhandled(),
+          .owes_replies = owed > 0,
+          .has_unhandled_messages = unhandled > 0,
+          .open_work = owed + unhandled,
           .has_held_requests = state.has_held_requests(),
           .runs_jobs = state.runs_jobs(),
           .has_new_message = running.traffic->has_new_message(),

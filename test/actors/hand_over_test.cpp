@@ -1,6 +1,7 @@
 // Hand-overs of a busy service: singletons that call each other, pollers, and a short grace period.
 
 #include <future>
+#include <map>
 
 #include <paxtor/durable.hpp>
 
@@ -279,6 +280,99 @@ TEST_CASE_FIXTURE(deploy, "hand-over: the exit message comes within the grace pe
   }
   CHECK(leave(leaver, 16s).get() == errc::timed_out);
   CHECK(jobs == 2);
+}
+
+namespace {
+
+/// A stage whose move timeout is shorter than the work of its instances.
+struct short_timeout : stage {
+  short_timeout() : stage(2s) {}
+
+  [[nodiscard]] paxtor::drain_report drained() {
+    const caf::scoped_actor self{*voter.sys};
+    paxtor::drain_report report;
+    REQUIRE(eventually([&] {
+      report = wait<paxtor::drain_report>(paxtor::admin{voter.api}.drain(self, "host")).value;
+      return report.drained && report.singletons == 0;
+    }));
+    return report;
+  }
+
+  static caf::actor helper_of(self_ptr self) {
+    return self->spawn<caf::detached + caf::hidden>(puppet);
+  }
+
+  static void nap(self_ptr /*self*/) { std::this_thread::sleep_for(100ms); }
+
+  static void await_for_ever(self_ptr self, const caf::actor& helper) {
+    self->request(helper, caf::infinite, caf::get_atom_v, message_for(nap)).await([=](bool) {
+      await_for_ever(self, helper);
+    });
+  }
+
+  static void feed_itself(self_ptr self) {
+    std::this_thread::sleep_for(1ms);
+    self->send(self, message_for(feed_itself));
+  }
+};
+
+} // namespace
+
+TEST_CASE_FIXTURE(short_timeout, "hand-over: a drain cuts off no instance that makes progress") {
+  constexpr int count = 80;
+  const step slow_job = [this](self_ptr self) { nap(self), ++jobs; };
+  const step awaited_job = [this](self_ptr self) {
+    self->request(helper_of(self), caf::infinite, caf::get_atom_v, message_for(nap))
+      .await([this](bool) { ++jobs; });
+  };
+  const auto begin = [&](const std::string& key, const step& work) {
+    REQUIRE(ask(voter.api.name(key, "puppet"), work).ok());
+  };
+  begin("backlog", [&](self_ptr self) { tell(named(self, "backlog"), slow_job, count); });
+  begin("requests", [&](self_ptr self) {
+    const auto helper = helper_of(self);
+    for (int i = 0; i < count; ++i)
+      self->request(helper, caf::infinite, caf::get_atom_v, message_for(nap)).then([this](bool) {
+        ++jobs;
+      });
+  });
+  begin("waits for its child", [&](self_ptr self) {
+    const auto child = adopt_puppet(self);
+    tell(child, slow_job, count);
+    self->request(child, caf::infinite, caf::get_atom_v, message_for({})).then([](bool) {});
+  });
+  begin("its child awaits", [&](self_ptr self) { tell(adopt_puppet(self), awaited_job, count); });
+  begin("last writes", [&](self_ptr self) {
+    self->set_exit_handler([&, self, child = adopt_puppet(self)](caf::exit_msg&) {
+      tell(child, slow_job, count);
+      self->request(child, caf::infinite, caf::get_atom_v, message_for({})).then([self](bool) {
+        self->quit();
+      });
+    });
+  });
+  CHECK(drained().lost == 0);
+  CHECK(jobs == 5 * count);
+}
+
+TEST_CASE_FIXTURE(short_timeout, "hand-over: endless work has an end, and the drain tells a loss") {
+  const gate never;
+  const auto begin = [&](const std::string& key, const step& work) {
+    REQUIRE(ask(voter.api.name(key, "puppet"), work).ok());
+  };
+  begin("feeds itself", feed_itself);
+  begin("awaits", [](self_ptr self) { await_for_ever(self, helper_of(self)); });
+  begin("child", [&](self_ptr self) {
+    tell(adopt_puppet(self), [](self_ptr child) { await_for_ever(child, helper_of(child)); });
+  });
+  wait_behind(never, voter.api.name("polls", "puppet"));
+  const auto report = drained();
+  std::map<std::string, std::string> losses;
+  for (const auto& loss : report.losses)
+    losses[loss.name] = loss.error;
+  CHECK(report.lost == 3);
+  CHECK(losses["\"awaits\""].starts_with("it was killed at move_timeout"));
+  CHECK(losses["\"child\""].starts_with("it had to end with work left"));
+  CHECK(losses["\"polls\""].starts_with("it had to end with work left"));
 }
 
 TEST_CASE("passivation: it ends an await that never returns, and no slow backlog") {

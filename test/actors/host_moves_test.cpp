@@ -13,6 +13,7 @@
 
 #include <paxtor/durable.hpp>
 #include <paxtor/message_type.hpp>
+#include <paxtor/singleton_context.hpp>
 
 #include "actors/durable/save_messages.hpp"
 #include "actors/singleton/host_actor.hpp"
@@ -68,7 +69,9 @@ caf::behavior stubborn(caf::event_based_actor* self) {
   self->set_exit_handler([](const caf::exit_msg& what) {
     log_of_all.add(what.reason == caf::exit_reason::user_shutdown ? "asked" : "asked otherwise");
   });
-  return target(self);
+  return {[self](hit_atom, int) {
+    log_of_all.add("reason " + to_string(singleton_context::of(self).reason()));
+  }};
 }
 
 /// Puts everything aside until its lock, as it were, is granted.
@@ -91,6 +94,7 @@ caf::behavior fake_agent(caf::event_based_actor*) {
   return {
     [](const actors::singleton_started&) { log_of_all.add("started"); },
     [](const actors::singleton_failed& what) { log_of_all.add("failed " + what.error); },
+    [](const registry::move_declined&) { log_of_all.add("declined"); },
     [](const actors::singleton_ended& what) {
       log_of_all.add(what.failed ? "ended badly" : "ended");
     },
@@ -296,6 +300,17 @@ TEST_CASE("host: a singleton that does not end when it is asked to is killed in 
   REQUIRE(f.until("asked"));
   REQUIRE(f.until("ended badly"));
   CHECK(log_of_all.count("asked otherwise") == 0);
+}
+
+TEST_CASE("host: an instance that ignores the exit message of an offer serves on with no reason") {
+  fixture f{"stubborn", {.move_timeout = 500ms}};
+  caf::anon_send(f.host, registry::hand_over{f.name, f.grant, stop_reason::move, paxtor::index{9}});
+  REQUIRE(f.until("asked"));
+  REQUIRE(f.until("declined"));
+  const auto one = f.add_user();
+  caf::anon_send(one, hit_atom::value, 1);
+  CHECK(f.until("reason " + to_string(stop_reason::none)));
+  caf::anon_send_exit(one, caf::exit_reason::kill);
 }
 
 TEST_CASE("host: what a singleton has put aside is handled before it ends") {

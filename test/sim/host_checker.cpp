@@ -131,8 +131,7 @@ verdict host_checker::judge(time_point now, const session::host_output::any& out
         if (!hosted.peer_timed_out)
           lossless_.insert(x.instance);
         return wrong_if(hosted.open_requests > 0 && now < hurries_from_
-                          && now - hosted.handing_over_since.value_or(now)
-                               < limits_.move_timeout / 2,
+                          && now - hosted.handing_over_since.value_or(now) < limits_.move_timeout,
                         x.name, " is asked to exit with requests open");
       },
       [&](const out::kill& x) {

@@ -17,8 +17,8 @@ namespace paxtor::sim {
 /// - A stopped singleton is not restarted, and no restart comes before its back-off is over.
 /// - An instance is passivated only after its idle timeout without a message, and not if its alarm
 ///   is due within that time.
-/// - An instance with open requests is asked to exit only after half of the move's time limit, and
-///   none is killed for a move before the whole limit.
+/// - An instance with open requests is asked to exit only after the move timeout, and none is
+///   killed for a move before that.
 /// - A peer has its full time to let go.
 /// - In the last quarter of a grace period, neither requests nor peers are waited for.
 class host_checker {

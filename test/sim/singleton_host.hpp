@@ -112,7 +112,9 @@ private:
   void check_work(const session::host_output::check_requests& check);
   void survey(local_actor_id id, const std::optional<session::survey_order>& order);
   /// The instance gets to its survey only after twice the move timeout.
-  void stall(local_actor_id id, const session::survey_result& result, time_point since);
+  /// Without a `cause`, it works through a backlog meanwhile.
+  void stall(local_actor_id id, const session::survey_result& result, time_point since,
+             std::optional<session::stall_cause> cause);
   void end_survey(local_actor_id id, const session::survey_result& result);
 
   sim_context& all_;

@@ -27,6 +27,7 @@ session::instance_reading singleton_host::reading_of(local_actor_id id) {
           .has_children = children_.has_adopted(id),
           .owes_replies = running.open_requests > 0,
           .has_unhandled_messages = draw_work(3),
+          .open_work = running.open_requests,
           .has_held_requests = has_own_requests && draw_work(50),
           .runs_jobs = is_offered && random_.chance(2),
           .has_new_message = running.received,
@@ -66,29 +67,37 @@ void singleton_host::survey(local_actor_id id, const std::optional<session::surv
   namespace kind = session::work_kind;
   session::survey_result result{order->is_for_hand_over, order->pass};
   result.found |= instances_.at(id).own_requests > 0 ? kind::own_requests : 0;
+  result.awaited_replies = instances_.at(id).own_requests;
   result.found |= order->counts_new_messages && draw_work(20) ? kind::messages : 0;
   result.found |= order->asks_children && draw_work(3) ? kind::streams : 0;
   if (!varies_work())
     return end_survey(id, result);
   // The model of a durable instance would go on taking calls that wait.
-  if (order->is_for_hand_over && !states_.has(id) && draw_work(3))
-    return stall(id, result, node_.now());
+  if (order->is_for_hand_over && !states_.has(id) && draw_work(3)) {
+    const bool has_backlog = !instances_.at(id).asked_to_exit && draw_work(30);
+    const auto cause = static_cast<session::stall_cause>(random_.below(3));
+    return stall(id, result, node_.now(), has_backlog ? std::nullopt : std::optional{cause});
+  }
   // As in production, the result may be out of date when the host gets it.
   home_.later(draw(random_, 0us, 2ms),
               [this, id, result] { use([&](time_point) { end_survey(id, result); }); });
 }
 
 void singleton_host::stall(local_actor_id id, const session::survey_result& result,
-                           time_point since) {
+                           time_point since, std::optional<session::stall_cause> cause) {
   // It ends soon after the faults do, and so before a deploy_trial begins.
   home_.later(std::min<duration>(limits_.move_timeout, all_.how.ttl) / 4, [=, this] {
     use([&](time_point now) {
+      if (!cause && !has_grace_ && instances_.contains(id) && instances_.at(id).asked_to_exit)
+        all_.judge.hear(wrong("a singleton's life", instances_.at(id).name.text()
+                                                      + " is asked to exit within its backlog"));
       if (!instances_.contains(id) || all_.calm || now - since > 2 * limits_.move_timeout)
         return end_survey(id, result);
       all_.note(id.value, home_.name() + " a" + to_string(id) + " is stalled; "
                             + host_.describe_hand_over(id, reading_of(id)));
-      host_.on_stalled(now, id, since, draw_work(50));
-      stall(id, result, since);
+      if (cause)
+        host_.on_stalled(now, id, since, *cause);
+      stall(id, result, since, cause);
     });
   });
 }

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <variant>
@@ -21,21 +22,20 @@ using session::hand_over;
 using session::hand_over_kind;
 using session::hand_over_obstacle;
 using session::instance_reading;
+using session::stall_cause;
 using session::work_left;
 using reaction = session::hand_over_rule::reaction;
 namespace work_kind = session::work_kind;
 
 namespace {
 
-constexpr std::array all_kinds{hand_over_kind::move, hand_over_kind::drain,
-                               hand_over_kind::passivation, hand_over_kind::offer};
+constexpr std::array all_kinds{hand_over_kind::order, hand_over_kind::passivation,
+                               hand_over_kind::offer};
 
 hand_over::origin origin_of(hand_over_kind kind) {
   switch (kind) {
-    case hand_over_kind::move:
+    case hand_over_kind::order:
       break;
-    case hand_over_kind::drain:
-      return {.reason = stop_reason::drain};
     case hand_over_kind::passivation:
       return {.reason = stop_reason::idle};
     case hand_over_kind::offer:
@@ -57,6 +57,8 @@ struct trial {
   session::hand_over_limits limits{5s, 30s, 9s};
   hand_over subject;
   hand_over::decision last;
+  /// Of the obstacle `stall`. None: it is a backlog that gets shorter.
+  std::optional<stall_cause> cause = stall_cause::await;
 
   explicit trial(hand_over_kind kind) : last(subject.begin(now, limits, origin_of(kind))) {}
 
@@ -70,7 +72,34 @@ struct trial {
   }
 
   hand_over::finding read(const instance_reading& reading = {}, std::uint32_t round = 0) {
-    return subject.on_read(now, limits, round, reading);
+    return subject.on_read(now, round, reading);
+  }
+
+  hand_over::finding surveyed(session::work_kinds found, const instance_reading& reading = {},
+                              std::uint64_t awaited_replies = 0) {
+    return subject.on_surveyed(now, limits, {true, 1, found, awaited_replies}, reading);
+  }
+
+  /// Answers each check with a whole survey, until the step ends. `awaited`: how many requests the
+  /// instance has open after so many seconds. Returns the time since the beginning.
+  duration survey_until_change(const std::function<std::int64_t(std::int64_t)>& awaited) {
+    while (now - began < 1h) {
+      if (const auto* asked = std::get_if<hand_over::check_work>(&last)) {
+        const auto begun = read({}, asked->round);
+        check(begun.work, begun.round);
+        if (!std::holds_alternative<hand_over::keep_waiting>(last))
+          break;
+        const auto open = awaited(std::chrono::floor<std::chrono::seconds>(now - began).count());
+        const auto found =
+          surveyed(open > 0 ? work_kind::own_requests : 0, {}, static_cast<std::uint64_t>(open));
+        check(found.work, found.round);
+      }
+      if (!std::holds_alternative<hand_over::keep_waiting>(last))
+        break;
+      now = wake_of_last();
+      last = subject.on_timer(now, limits, {});
+    }
+    return now - began;
   }
 
   /// Answers each decision as if the obstacle stayed for ever.
@@ -88,7 +117,7 @@ struct trial {
         return {*then, now - began};
       } else {
         const auto wake_at = wake_of_last();
-        if (obstacle == hand_over_obstacle::stall && stalls_before(wake_at))
+        if (obstacle == hand_over_obstacle::stall && cause && stalls_before(wake_at))
           continue;
         now = wake_at;
         last = subject.on_timer(now, limits, peers);
@@ -128,7 +157,7 @@ private:
     for (auto next = began + std::chrono::floor<std::chrono::seconds>(now - began) + 1s;
          next <= end; next += 1s) {
       now = next;
-      last = subject.on_stalled(now, limits, began, true);
+      last = subject.on_stalled(now, limits, began, *cause);
       if (!std::holds_alternative<hand_over::no_change>(last))
         return true;
     }
@@ -137,12 +166,14 @@ private:
 };
 
 /// `expected` has the order of `all_kinds`.
-void check_row(hand_over_obstacle obstacle, const std::array<outcome, 4>& expected,
-               std::optional<duration> grace = std::nullopt) {
+void check_row(hand_over_obstacle obstacle, const std::array<outcome, 3>& expected,
+               std::optional<duration> grace = std::nullopt,
+               std::optional<stall_cause> cause = stall_cause::await) {
   for (std::size_t column = 0; column < all_kinds.size(); ++column) {
     CAPTURE(column);
     trial host{all_kinds.at(column)};
     CHECK((host.subject.kind() == all_kinds.at(column)));
+    host.cause = cause;
     if (grace)
       host.limits.on_leaving(host.now, *grace);
     const auto found = host.meet(obstacle);
@@ -156,40 +187,38 @@ void check_row(hand_over_obstacle obstacle, const std::array<outcome, 4>& expect
 
 TEST_CASE("hand-over table: a silent peer") {
   using enum reaction;
-  check_row(hand_over_obstacle::silent_peer,
-            {{{go_on, 5s}, {go_on, 5s}, {wait}, {call_off, 2500ms}}});
+  check_row(hand_over_obstacle::silent_peer, {{{go_on, 5s}, {wait}, {call_off, 2500ms}}});
 }
 
 TEST_CASE("hand-over table: a backlog") {
   using enum reaction;
-  check_row(hand_over_obstacle::backlog, {{{go_on, 15s}, {go_on, 15s}, {wait}, {wait}}});
+  check_row(hand_over_obstacle::stall, {{{wait}, {wait}, {wait}}}, {}, std::nullopt);
 }
 
 TEST_CASE("hand-over table: a stall") {
   using enum reaction;
-  // A move and a drain end by their rule for a backlog.
-  check_row(hand_over_obstacle::stall,
-            {{{go_on, 15s}, {go_on, 15s}, {kill, 30s}, {call_off, 30s}}});
+  const auto stall = hand_over_obstacle::stall;
+  check_row(stall, {{{kill, 30s}, {kill, 30s}, {call_off, 30s}}}, {}, stall_cause::await);
+  check_row(stall, {{{go_on, 30s}, {go_on, 30s}, {call_off, 30s}}}, {}, stall_cause::child);
+  check_row(stall, {{{wait}, {wait}, {call_off, 30s}}}, {}, stall_cause::handler);
 }
 
 TEST_CASE("hand-over table: work left") {
   using enum reaction;
-  check_row(hand_over_obstacle::work_left,
-            {{{go_on, 15s}, {go_on, 15s}, {go_on, 15s}, {call_off, 2500ms}}});
+  check_row(hand_over_obstacle::work_left, {{{go_on, 30s}, {go_on, 30s}, {call_off, 2500ms}}});
 }
 
 TEST_CASE("hand-over table: an ignored exit message") {
   using enum reaction;
-  // An offer finds at its first check that the instance has got to the message.
+  // The host finds at its first check that the instance has got to the message.
   check_row(hand_over_obstacle::ignored_exit,
-            {{{kill, 30s}, {kill, 30s}, {kill, 30s}, {call_off, 2500ms + 30s}}});
+            {{{kill, 32500ms}, {kill, 32500ms}, {call_off, 32500ms}}});
 }
 
 TEST_CASE("hand-over table: a leave cuts the waits short, unless it is still an offer") {
   using enum reaction;
-  check_row(hand_over_obstacle::silent_peer,
-            {{{go_on, 5s}, {go_on, 5s}, {go_on, 8s}, {call_off, 2500ms}}}, 10s);
-  check_row(hand_over_obstacle::backlog, {{{go_on, 3s}, {go_on, 3s}, {go_on, 3s}, {wait}}}, 4s);
+  check_row(hand_over_obstacle::silent_peer, {{{go_on, 5s}, {go_on, 8s}, {call_off, 2500ms}}}, 10s);
+  check_row(hand_over_obstacle::stall, {{{go_on, 3s}, {go_on, 3s}, {wait}}}, 4s, std::nullopt);
 }
 
 TEST_CASE("hand-over: an order gives an offer the column of that order, and its whole time") {
@@ -197,9 +226,10 @@ TEST_CASE("hand-over: an order gives an offer the column of that order, and its 
   host.release();
   host.check(work_left::waiting);
   host.now += 1h;
-  (void)host.subject.begin(host.now, host.limits, origin_of(hand_over_kind::drain));
-  CHECK((host.subject.kind() == hand_over_kind::drain));
-  host.now += 14s;
+  (void)host.subject.begin(host.now, host.limits, origin_of(hand_over_kind::order));
+  CHECK((host.subject.kind() == hand_over_kind::order));
+  host.check(work_left::waiting);
+  host.now += 29s;
   host.check(work_left::waiting);
   CHECK(host.subject.is_answering());
   host.now += 1s;
@@ -207,14 +237,86 @@ TEST_CASE("hand-over: an order gives an offer the column of that order, and its 
   CHECK(std::get<hand_over::send_exit>(host.last).has_work_left);
 }
 
+TEST_CASE("hand-over: it waits while open requests become fewer, and not for a poller") {
+  trial host{hand_over_kind::order};
+  host.release();
+  SUBCASE("one reply in 20 s") {
+    CHECK(host.survey_until_change([](auto time) { return 10 - time / 20; }) >= 200s);
+    CHECK_FALSE(std::get<hand_over::send_exit>(host.last).has_work_left);
+  }
+  SUBCASE("their number goes up and down") {
+    CHECK(host.survey_until_change([](auto time) { return 1 + time % 3; }) == 30s);
+    CHECK(std::get<hand_over::send_exit>(host.last).has_work_left);
+  }
+}
+
+TEST_CASE("hand-over: an instance that finishes its work behind its exit message is not killed") {
+  trial host{hand_over_kind::order};
+  host.release();
+  host.check(work_left::none);
+  host.last = host.subject.on_timer(host.now, host.limits, {});
+  const auto time = host.survey_until_change([](auto at) { return at < 200 ? 10 - at / 20 : 0; });
+  CHECK(time == 230s);
+  CHECK(std::holds_alternative<hand_over::kill_instance>(host.last));
+}
+
+TEST_CASE("hand-over: behind the exit message, it waits for a child's backlog until that stalls") {
+  trial host{hand_over_kind::order};
+  host.release();
+  host.check(work_left::none);
+  const instance_reading reading{
+    .quits_when_ready = true, .has_children = true, .is_blocked = true};
+  const auto is_killed = [&] {
+    const auto round =
+      std::get<hand_over::check_work>(host.subject.on_timer(host.now, host.limits, {})).round;
+    host.check(host.read(reading, round).work, round);
+    return std::holds_alternative<hand_over::kill_instance>(host.last);
+  };
+  CHECK(host.subject.survey_pass(host.now, 1, reading).asks_children);
+  for (; host.now - host.began < 1h; host.now += 1min) {
+    (void)host.subject.on_stalled(host.now, host.limits, host.now - 29s, stall_cause::child);
+    REQUIRE_FALSE(is_killed());
+  }
+  (void)host.subject.on_stalled(host.now, host.limits, host.now - 30s, stall_cause::child);
+  CHECK(is_killed());
+}
+
+TEST_CASE("hand-over: a backlog behind other work is not cut short either") {
+  trial host{hand_over_kind::order};
+  host.release();
+  host.check(work_left::waiting);
+  host.now += 1h;
+  host.check(work_left::backlog);
+  CHECK(std::get<hand_over::keep_waiting>(host.last).wake_at > host.now);
+  host.check(work_left::waiting);
+  CHECK(std::get<hand_over::send_exit>(host.last).has_work_left);
+}
+
+TEST_CASE("hand-over: a survey that outlives its offer leaves no work to the next hand-over") {
+  trial host{hand_over_kind::offer};
+  (void)host.read({}, host.release());
+  (void)host.subject.on_cost("a job runs");
+  const auto end_survey = [&] { (void)host.surveyed(work_kind::streams); };
+  const auto begin = [&] {
+    (void)host.subject.begin(host.now, host.limits, origin_of(hand_over_kind::order));
+  };
+  SUBCASE("it ends before that begins") {
+    end_survey(), begin();
+  }
+  SUBCASE("it ends afterwards") {
+    begin(), end_survey();
+  }
+  CHECK(host.subject.describe_step({}, false).ends_with("to hold back their messages"));
+}
+
 TEST_CASE("hand-over: one survey runs at a time, and its result has the round that began it") {
   trial host{hand_over_kind::offer};
   const auto first_round = host.release();
   CHECK(host.read({}, first_round).survey.has_value());
   CHECK(std::holds_alternative<hand_over::call_off>(host.subject.on_cost("a job runs")));
-  host.last = host.subject.begin(host.now, host.limits, origin_of(hand_over_kind::move));
+  host.last = host.subject.begin(host.now, host.limits, origin_of(hand_over_kind::order));
   CHECK_FALSE(host.read({}, host.release()).survey.has_value());
-  const auto found = host.subject.on_surveyed(0, {});
+  const auto found = host.surveyed(0);
   CHECK(found.round == first_round);
   host.check(found.work, found.round);
   CHECK(host.subject.is_answering());
@@ -222,11 +324,13 @@ TEST_CASE("hand-over: one survey runs at a time, and its result has the round th
 }
 
 TEST_CASE("hand-over: own messages are work for a tenth of the move timeout, or until an alarm") {
-  trial host{hand_over_kind::move};
+  trial host{hand_over_kind::order};
   host.release();
   (void)host.read();
+  host.now += 1min; // Its backlog does not count.
+  (void)host.surveyed(work_kind::messages);
   const auto counts = [&](duration time, const instance_reading& reading) {
-    return host.subject.survey_pass(host.began + time, 2, reading).counts_new_messages;
+    return host.subject.survey_pass(host.now + time, 2, reading).counts_new_messages;
   };
   CHECK(counts(2999ms, {.alarm = {8, 7}}));
   CHECK_FALSE(counts(0s, {.alarm = {7, 7}}));
@@ -234,7 +338,7 @@ TEST_CASE("hand-over: own messages are work for a tenth of the move timeout, or 
 }
 
 TEST_CASE("hand-over: a survey that cannot end means that the instance waits") {
-  trial host{hand_over_kind::move};
+  trial host{hand_over_kind::order};
   host.release();
   const instance_reading stuck{
     .has_children = true, .is_blocked = true, .children_are_blocked = true};
@@ -246,9 +350,9 @@ TEST_CASE("hand-over: a survey that cannot end means that the instance waits") {
 TEST_CASE("hand-over: what counts as work") {
   const auto work = [](hand_over_kind kind, session::work_kinds found,
                        const instance_reading& reading) {
-    return trial{kind}.subject.on_surveyed(found, reading).work;
+    return trial{kind}.surveyed(found, reading).work;
   };
-  const auto drain = hand_over_kind::drain;
+  const auto drain = hand_over_kind::order;
   CHECK((work(drain, 0, {.runs_jobs = true}) == work_left::none));
   CHECK((work(hand_over_kind::offer, 0, {.runs_jobs = true}) == work_left::waiting));
   CHECK((work(drain, work_kind::messages, {}) == work_left::backlog));

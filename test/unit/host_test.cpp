@@ -2,6 +2,7 @@
 
 #include "libpaxtor/session/singleton/host.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <string>
@@ -19,6 +20,7 @@ using namespace std::chrono_literals;
 namespace out = session::host_output;
 using session::passage_for;
 using session::peer_id;
+using session::stall_cause;
 using session::work_left;
 
 namespace {
@@ -121,6 +123,21 @@ struct fixture {
     host.on_requests_checked(now, take_one<out::check_requests>().instance, work_left::none);
     return take_one<out::ask_to_exit>();
   }
+
+  /// The instance does not quit at its exit message. Returns when the host has given up on it.
+  void ignore_exit_message() {
+    for (int checks = 0; checks < 100; ++checks) {
+      wake();
+      const auto check = take_one<out::check_requests>();
+      host.on_requests_checked(now, check.instance, work_left::none, check.round);
+      (void)take<out::check_requests>();
+      if (std::ranges::any_of(outputs, [](const out::any& output) {
+            return std::holds_alternative<out::kill>(output)
+                   || std::holds_alternative<out::declined>(output);
+          }))
+        return;
+    }
+  }
 };
 
 } // namespace
@@ -142,11 +159,16 @@ TEST_CASE("singleton host: the end of a hand-over says what was lost") {
     fixture f;
     f.start();
     f.hand_over();
-    f.pass(15s);
+    f.host.on_requests_checked(f.now, first, work_left::waiting);
+    f.pass(30s);
+    (void)f.take<out::check_requests>();
     f.host.on_requests_checked(f.now, first, finishes ? work_left::none : work_left::waiting);
-    f.pass(is_killed ? 15s : 14s);
-    f.host.on_exited(f.now, first, false, "end", lost);
-    return f.take_one<out::ended>().reason;
+    if (is_killed)
+      f.ignore_exit_message();
+    const auto loss = f.host.on_exited(f.now, first, false, "end", lost);
+    auto text = f.take_one<out::ended>().reason;
+    CHECK(text == (loss.empty() ? "end" : std::string{session::ended_with_loss} + loss + " (end)"));
+    return text;
   };
   const std::string loss{session::ended_with_loss};
   CHECK(reason(true, false, {0, true}) == "end");
@@ -362,17 +384,18 @@ TEST_CASE("singleton host: a hand-over waits for peers, then for requests, then 
     CHECK_FALSE(f.exit().requests_open);
   }
   SUBCASE("it never answers") {
-    for (int checks = 0; f.now - released < 15s; ++checks) {
+    for (int checks = 0; f.now - released < 30s; ++checks) {
       REQUIRE(checks < 50);
       f.wake();
       f.host.on_requests_checked(f.now, f.take_one<out::check_requests>().instance,
                                  work_left::waiting);
     }
-    CHECK(f.now - released == 15s);
+    CHECK(f.now - released == 30s);
     CHECK(f.take_one<out::ask_to_exit>().requests_open);
   }
-  f.wake();
-  CHECK(f.now - released == 30s);
+  const auto asked = f.now;
+  f.ignore_exit_message();
+  CHECK(f.now - asked == 32500ms);
   CHECK(f.take_one<out::kill>().overdue);
   f.host.on_exited(f.now, first, true, "killed");
   f.take_one<out::ended>();
@@ -494,7 +517,7 @@ TEST_CASE("R5: a passivation waits for a slow node and a long backlog") {
     for (const auto work : {work_left::backlog, work_left::waiting, work_left::backlog}) {
       f.host.on_requests_checked(f.now, first, work);
       CHECK(f.take<out::ask_to_exit>().empty());
-      f.pass(5s);
+      f.pass(15s);
     }
     f.host.on_requests_checked(f.now, first, work_left::waiting);
     CHECK(f.take_one<out::ask_to_exit>().requests_open);
@@ -518,12 +541,12 @@ TEST_CASE("R5: a passivation kills an instance that stays in one await") {
   f.start();
   auto since = f.now;
   f.pass(1h);
-  f.host.on_stalled(f.now, first, since); // It is not being handed over.
+  f.host.on_stalled(f.now, first, since, stall_cause::await); // It is not being handed over.
   f.host.on_retire(f.now, first);
   const auto is_killed_after = [&](duration time) {
     f.now += time;
     f.host.on_requests_checked(f.now, first, work_left::backlog);
-    f.host.on_stalled(f.now, first, since);
+    f.host.on_stalled(f.now, first, since, stall_cause::await);
     f.pass(0s);
     return !f.take<out::kill>().empty();
   };
@@ -533,7 +556,7 @@ TEST_CASE("R5: a passivation kills an instance that stays in one await") {
     since = f.now;
     REQUIRE_FALSE(is_killed_after(29s));
   }
-  f.host.on_stalled(f.now + 1h, first, since, false); // A handler blocks.
+  f.host.on_stalled(f.now + 1h, first, since, stall_cause::handler);
   REQUIRE_FALSE(is_killed_after(0s));
   CHECK(is_killed_after(1s));
   f.host.on_exited(f.now, first, true, "killed");
@@ -792,7 +815,7 @@ TEST_CASE_FIXTURE(waiting_instance, "R20: only a check behind the passage ends a
 TEST_CASE_FIXTURE(waiting_instance, "R20: a peer that is gone gets no passage") {
   host.on_peer_gone(now, bob);
   CHECK(passages_until_exit().empty());
-  CHECK(now - began == 15s);
+  CHECK(now - began == 30s);
 }
 
 TEST_CASE_FIXTURE(waiting_instance,
@@ -807,10 +830,10 @@ TEST_CASE_FIXTURE(waiting_instance,
   }
   CHECK(last > 1500ms);
   CHECK(last <= 3s);
-  CHECK(now - began > last + 15s);
-  CHECK(now - began < last + 15100ms);
-  CHECK(passages.back().first > 12s);
-  CHECK(passages.size() < 60);
+  CHECK(now - began > last + 30s);
+  CHECK(now - began < last + 30100ms);
+  CHECK(passages.back().first > 24s);
+  CHECK(passages.size() < 80);
 }
 
 TEST_CASE("R20: the time for other singletons begins with their first passage") {
@@ -872,6 +895,22 @@ TEST_CASE("grace period: a singleton that does not move gets an exit message, an
   CHECK(f.host.empty());
 }
 
+TEST_CASE("grace period: without a successor, every singleton is handed over with no wait") {
+  fixture f;
+  f.start();
+  f.order(2);
+  f.host.on_leaving(f.now, 9s);
+  f.host.on_no_successor(f.now);
+  CHECK(f.wake() == 0s);
+  f.exit();
+  f.host.on_exited(f.now, first, false, "end");
+  CHECK(f.host.has_instances()); // The second is being made.
+  f.host.on_spawned(f.now, name_of(2), grant, second, {});
+  f.exit();
+  f.host.on_exited(f.now, second, false, "end");
+  CHECK_FALSE(f.host.has_instances());
+}
+
 TEST_CASE("grace period: a lease that runs out shortens it") {
   fixture f{{.lease = 9s}};
   f.start();
@@ -926,7 +965,8 @@ TEST_CASE("late in a grace period: an instance that saves has its time, and an o
   f.exit();
   f.pass(6s);
   CHECK(f.take<out::kill>().empty());
-  f.exit();
+  f.host.on_requests_checked(f.now, second, work_left::none);
+  f.take_one<out::ask_to_exit>();
   f.hand_over(2);
   f.host.on_exited(f.now, second, false, "end");
   f.take_one<out::ended>();
@@ -978,8 +1018,7 @@ struct offered : fixture {
   void ignore_exit() {
     let_go();
     exit();
-    for (const auto work : {work_left::none, work_left::backlog})
-      wake(), report(work);
+    ignore_exit_message();
   }
   [[nodiscard]] bool serves() {
     (void)take<out::give_handle>();
@@ -995,7 +1034,7 @@ TEST_CASE_FIXTURE(offered, "offer: it waits for a backlog of any length, and the
   for (int checks = 0; checks < 1000; ++checks) {
     report(work_left::backlog);
     wake();
-    host.on_stalled(now, first, now - 5s, true); // Each of its messages takes a while.
+    host.on_stalled(now, first, now - 5s, stall_cause::await); // Each message takes a while.
   }
   REQUIRE(now > time_point{1h} + 10min);
   report(work_left::waiting); // The wait for a reply begins only now.
@@ -1022,8 +1061,8 @@ TEST_CASE_FIXTURE(offered, "offer: it is called off where a move would cost some
   SUBCASE("it makes no progress") {
     let_go();
     report(work_left::backlog);
-    for (; host.is_offered(first) && now < began + 1min; host.on_stalled(now, first, began, false))
-      now += 1s;
+    while (host.is_offered(first) && now < began + 1min)
+      host.on_stalled(now += 1s, first, began, stall_cause::handler);
     expected = 30s;
   }
   SUBCASE("a job has begun") {
@@ -1069,9 +1108,9 @@ TEST_CASE_FIXTURE(offered, "offer: no handle opens while the exit message is in 
   CHECK(take<out::kill>().empty());
   const auto ordered_at = now;
   host.on_hand_over(now, {name, grant, stop_reason::drain});
-  wake();
+  ignore_exit_message();
   take_one<out::kill>();
-  CHECK(now - ordered_at == 30s);
+  CHECK(now - ordered_at == 32500ms);
 }
 
 TEST_CASE_FIXTURE(offered, "offer: the next one is declined before any handle closes") {
@@ -1175,7 +1214,7 @@ TEST_CASE_FIXTURE(offered, "offer: an order or a leave makes an ordinary hand-ov
   let_go();
   report(work_left::backlog);
   now += 1h;
-  duration expected = 15s;
+  duration expected = 30s;
   SUBCASE("an operator's move") {
     host.on_hand_over(now, {name, grant, stop_reason::move});
   }
@@ -1190,7 +1229,7 @@ TEST_CASE_FIXTURE(offered, "offer: an order or a leave makes an ordinary hand-ov
   for (report(work_left::waiting); take<out::ask_to_exit>().empty() && now < began + 1min;)
     wake(), report(work_left::waiting);
   CHECK(now - began == expected);
-  wake();
+  ignore_exit_message();
   take_one<out::kill>();
   CHECK(take<out::declined>().empty());
 }

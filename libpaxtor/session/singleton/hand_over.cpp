@@ -33,6 +33,12 @@ void hand_over_limits::on_leaving(time_point now, duration grace) {
   }
 }
 
+void hand_over_limits::hand_over_all_now(time_point now) {
+  for (auto* times : {&leave_, &full_leave_})
+    if (*times && (*times)->hand_over_all_at)
+      (*times)->hand_over_all_at = now;
+}
+
 void hand_over_limits::on_lease(time_point now, duration left) {
   lease_short_at_.reset();
   if (!leave_ || left <= duration::zero() || canary("LEAVE_IGNORES_LEASE"))
@@ -73,11 +79,14 @@ auto hand_over::begin(time_point now, const hand_over_limits& limits, const orig
   if (!is_offered())
     return no_change{};
   attempt_->from.offer = {};
-  // The order gets its whole time limit, however long the offer has waited for a backlog.
-  attempt_->counts_from = now;
-  if (!is_past_work())
-    return no_change{};
-  return keep_waiting{now + limits.rule(kind(), hand_over_obstacle::ignored_exit).after};
+  restart_clock(now); // The order gets its whole time, however long the offer has waited.
+  return no_change{};
+}
+
+void hand_over::restart_clock(time_point now) {
+  attempt_->fed_at = now;
+  attempt_->progress_at.reset();
+  attempt_->least_open.reset();
 }
 
 std::string hand_over::reason_to_decline(const hand_over_limits& limits, bool is_serving,
@@ -91,22 +100,17 @@ std::string hand_over::reason_to_decline(const hand_over_limits& limits, bool is
 
 void hand_over::on_spawned() {
   surveyed_round_.reset();
-  work_ = 0;
   has_ignored_exit_ = false;
 }
 
 auto hand_over::on_timer(time_point now, const hand_over_limits& limits,
                          const std::vector<awaited_peer>& peers) -> decision {
-  const auto at_exit = limits.rule(kind(), hand_over_obstacle::ignored_exit);
   return std::visit(
     paxos::overloaded{
       [&](const letting_go&) -> decision { return on_silent_peers(now, limits, peers); },
       [&](const answering&) -> decision { return check_work{round_}; },
-      [&](exiting& step) -> decision {
-        if (at_exit.then != hand_over_rule::reaction::kill && !canary("OFFER_KILLS"))
-          return check_work{round_};
-        step.is_overdue = true;
-        return kill_instance{};
+      [&](const exiting& step) -> decision {
+        return step.is_overdue ? decision{no_change{}} : check_work{round_};
       },
       [](const unreported&) -> decision { return no_change{}; },
     },
@@ -148,13 +152,13 @@ auto hand_over::on_released(time_point now, std::uint64_t seed) -> decision {
   auto& state = *attempt_;
   state.step = answering{now};
   if (!state.passages) {
-    state.counts_from = now;
+    restart_clock(now);
     state.round_trip = now - state.began_at;
     state.passage_seed = seed;
   } else {
     // Such a passage has brought new work, which gets as much time as the old.
     if (state.passages->current() == passage_for::all_singletons)
-      state.counts_from = now;
+      restart_clock(now);
     state.passages->on_closed(now);
     ++round_;
   }
@@ -165,7 +169,7 @@ auto hand_over::on_released(time_point now, std::uint64_t seed) -> decision {
 
 auto hand_over::on_checked(time_point now, const hand_over_limits& limits, work_left work,
                            std::uint32_t round, bool wants_passage) -> decision {
-  if (is_offered() && is_past_work())
+  if (const auto* step = step_if<exiting>(); step != nullptr && !step->is_overdue)
     return on_exit_checked(now, limits, work != work_left::backlog && round == round_);
   if (!is_answering())
     return no_change{};
@@ -179,47 +183,42 @@ auto hand_over::on_checked(time_point now, const hand_over_limits& limits, work_
 
 auto hand_over::on_work_checked(time_point now, const hand_over_limits& limits, work_left work,
                                 bool wants_passage) -> decision {
-  const auto end = end_of_answering(now, limits, work);
-  const bool has_work = work != work_left::none;
-  const bool waits = has_work && now < end && !canary("MOVE_IGNORES_REQUESTS");
+  auto& state = *attempt_;
   const auto rule = limits.rule(kind(), hand_over_obstacle::work_left);
+  if (!state.progress_at && (work == work_left::waiting || canary("MOVE_CUTS_BACKLOG")))
+    state.progress_at = now;
+  const auto due = state.progress_at ? *state.progress_at + rule.after : time_point::max();
+  const auto latest =
+    is_offered() || canary("MOVE_IGNORES_GRACE") ? time_point::max() : limits.leave().exit_at;
+  // Only the result of a survey shows that work is left. Until then, the row `stall` counts.
+  const bool is_certain =
+    (work == work_left::waiting && !is_surveyed()) || canary("MOVE_CUTS_BACKLOG");
+  const bool is_over = (is_certain && now >= due) || now >= latest || state.has_stalled_child;
+  const bool has_work = work != work_left::none;
+  const bool waits = has_work && !is_over && !canary("MOVE_IGNORES_REQUESTS");
   if (has_work && !waits && rule.then == hand_over_rule::reaction::call_off
       && !canary("OFFER_GIVES_UP_WORK"))
     return end_offer("it waits for a reply, a lock or a stream, or owes a reply");
-  const auto& passages = attempt_->passages;
+  const auto& passages = state.passages;
   if (passages && passages->current() && (!waits || now >= passages->next_change()))
     return begin_letting_go(now, limits);
   if (!waits)
     return begin_exiting(now, limits, !has_work);
-  const auto senders = work == work_left::waiting && wants_passage && !canary("MOVE_HOLDS_BACK_ALL")
-                         ? try_passage(now, limits)
-                         : std::nullopt;
-  auto& step = std::get<answering>(attempt_->step);
+  // Each passage makes a running survey worthless, so passages must end too.
+  const bool may_pass = work == work_left::waiting && wants_passage && now < due;
+  const auto senders =
+    may_pass && !canary("MOVE_HOLDS_BACK_ALL") ? try_passage(now, limits) : std::nullopt;
+  auto& step = std::get<answering>(state.step);
   if (senders)
     step.changed_at = now;
-  auto next = std::min(now + check_interval(now - step.changed_at), end);
+  auto next = std::min(
+    {now + std::min(check_interval(now - step.changed_at), check_interval(limits.move_timeout())),
+     due > now ? due : time_point::max(), latest});
   if (passages && passages->next_change() > now)
     next = std::min(next, passages->next_change());
   if (senders)
     return open_passage{next, *senders};
   return keep_waiting{next};
-}
-
-time_point hand_over::end_of_answering(time_point now, const hand_over_limits& limits,
-                                       work_left work) {
-  auto& state = *attempt_;
-  const auto at_backlog = limits.rule(kind(), hand_over_obstacle::backlog);
-  const bool was_past_backlog = state.is_past_backlog;
-  state.is_past_backlog = was_past_backlog || work != work_left::backlog;
-  // The backlog has ended between two checks. An offer counts from the later one, because its time
-  // for other work may be shorter than their interval.
-  if (at_backlog.then == hand_over_rule::reaction::wait
-      && !(is_offered() ? was_past_backlog : state.is_past_backlog))
-    state.counts_from = now;
-  const auto rule =
-    state.is_past_backlog ? limits.rule(kind(), hand_over_obstacle::work_left) : at_backlog;
-  const auto end = state.counts_from + rule.after;
-  return is_offered() || canary("MOVE_IGNORES_GRACE") ? end : std::min(end, limits.leave().exit_at);
 }
 
 std::optional<passage_for> hand_over::try_passage(time_point now, const hand_over_limits& limits) {
@@ -232,21 +231,32 @@ std::optional<passage_for> hand_over::try_passage(time_point now, const hand_ove
 }
 
 auto hand_over::on_stalled(time_point now, const hand_over_limits& limits, time_point since,
-                           bool may_kill) -> decision {
-  const auto* step = step_if<answering>();
-  // Behind the backlog, each hand-over has its time limit.
-  if (step == nullptr || attempt_->is_past_backlog)
+                           stall_cause cause) -> decision {
+  if (!attempt_ || is_letting_go())
     return no_change{};
   const auto rule = limits.rule(kind(), hand_over_obstacle::stall);
-  if (now - std::max(since, step->changed_at) < rule.after)
+  since = std::max(since, attempt_->fed_at);
+  if (now - since < rule.after)
     return no_change{};
+  if (is_past_work()) {
+    // No survey can show that it has got to its exit message.
+    if (!attempt_->progress_at && cause != stall_cause::handler)
+      attempt_->progress_at = since;
+    return no_change{};
+  }
   if (rule.then == hand_over_rule::reaction::call_off)
     return end_offer("it makes no progress");
-  if (rule.then != hand_over_rule::reaction::kill || !may_kill)
-    return no_change{};
-  // It would not see an exit message, so the timer kills it at once.
-  attempt_->step = exiting{};
-  return keep_waiting{now};
+  switch (cause) {
+    case stall_cause::handler:
+      return no_change{};
+    case stall_cause::child:
+      attempt_->has_stalled_child = true;
+      return check_work{round_};
+    case stall_cause::await:
+      break;
+  }
+  attempt_->step = exiting{.is_overdue = true};
+  return kill_instance{};
 }
 
 void hand_over::on_handle_overflow(const std::string& node) {
@@ -256,52 +266,75 @@ void hand_over::on_handle_overflow(const std::string& node) {
 
 // -- how a check finds work -----------------------------------------------------------------------
 
-auto hand_over::on_read(time_point now, const hand_over_limits& limits, std::uint32_t round,
-                        const instance_reading& reading) -> finding {
+auto hand_over::on_read(time_point now, std::uint32_t round, const instance_reading& reading)
+  -> finding {
   finding result{.round = round};
-  const bool awaits_exit = is_offered() && is_past_work();
   // A durable instance cannot ignore its exit message, however long its last save takes.
-  if (!attempt_ || (awaits_exit && reading.is_durable))
+  if (!attempt_ || (is_offered() && is_past_work() && reading.is_durable))
     return result;
-  if (is_offered() && !awaits_exit)
+  if (is_offered() && !is_past_work())
     result.cost = cost_of_move(reading);
   if (!result.cost.empty())
     return result;
-  if (!attempt_->own_messages_until)
-    attempt_->own_messages_until = now + limits.move_timeout() / 10;
   if (!surveyed_round_) {
     surveyed_round_ = round;
     result.survey = survey_pass(now, 1, reading);
-  } else if (reading.is_blocked && (awaits_exit || has_awaiting_child(reading))) {
+  } else if (reading.is_blocked
+             && (has_awaiting_child(reading) || (is_past_work() && !reading.has_children))) {
     result.work = work_left::waiting;
   }
+  if (is_past_work() && attempt_->progress_at)
+    note_open_work(now, reading);
   return result;
 }
 
 survey_order hand_over::survey_pass(time_point now, int pass,
                                     const instance_reading& reading) const {
+  // Behind the exit message, a survey only waits for backlogs, such as a child's last writes.
+  const bool seeks_work = attempt_ && !is_past_work();
   // An instance may send itself messages for ever. The next one goes on with an alarm that is due.
   const auto& alarm = reading.alarm;
-  const bool is_patient = attempt_ && now < attempt_->own_messages_until.value_or(time_point::min())
+  const bool is_patient = seeks_work
+                          && now < attempt_->own_messages_until.value_or(time_point::max())
                           && (alarm.due_ms == 0 || alarm.due_ms > alarm.now_ms);
   return {.is_for_hand_over = true,
           .pass = pass,
-          .asks_children = !reading.quits_when_ready,
+          .asks_children = !seeks_work || !reading.quits_when_ready,
           .counts_new_messages = is_patient,
-          .returns_waiters = reading.is_durable && pass == 1};
+          .returns_waiters = seeks_work && reading.is_durable && pass == 1};
 }
 
-auto hand_over::on_surveyed(work_kinds found, const instance_reading& reading) -> finding {
-  work_ = work_that_counts(found, reading);
+auto hand_over::on_surveyed(time_point now, const hand_over_limits& limits,
+                            const survey_result& result, const instance_reading& reading)
+  -> finding {
+  auto work = work_that_counts(result.found, reading);
   if (is_offered() && !is_past_work() && reading.runs_jobs)
-    work_ |= work_kind::own_requests;
-  finding result{.work = work_left::waiting,
-                 .round = std::exchange(surveyed_round_, std::nullopt).value_or(0)};
-  if (work_ == 0)
-    result.work = work_left::none;
-  else if (work_ == work_kind::messages)
-    result.work = work_left::backlog;
-  return result;
+    work |= work_kind::own_requests;
+  finding found{.work = work_left::waiting,
+                .round = std::exchange(surveyed_round_, std::nullopt).value_or(0)};
+  if (work == 0)
+    found.work = work_left::none;
+  else if (work == work_kind::messages)
+    found.work = work_left::backlog;
+  // It may have begun before a passage, or in an offer that was called off.
+  if (!attempt_ || found.round != round_)
+    return found;
+  attempt_->work = work;
+  attempt_->awaited_replies = result.awaited_replies;
+  if (!attempt_->own_messages_until)
+    attempt_->own_messages_until = now + limits.move_timeout() / 10;
+  if (found.work == work_left::waiting || is_past_work())
+    note_open_work(now, reading);
+  return found;
+}
+
+void hand_over::note_open_work(time_point now, const instance_reading& reading) {
+  auto& state = *attempt_;
+  const auto open = reading.open_work + state.awaited_replies;
+  if (state.least_open && (open >= *state.least_open || canary("MOVE_IGNORES_PROGRESS")))
+    return;
+  state.least_open = open;
+  state.progress_at = now;
 }
 
 // -- step 3: exiting ------------------------------------------------------------------------------
@@ -309,31 +342,32 @@ auto hand_over::on_surveyed(work_kinds found, const instance_reading& reading) -
 auto hand_over::begin_exiting(time_point now, const hand_over_limits& limits, bool is_finished)
   -> decision {
   attempt_->step = exiting{.is_finished = is_finished};
+  ++round_;
+  restart_clock(now);
   const auto rule = limits.rule(kind(), hand_over_obstacle::ignored_exit);
-  const auto kill_at = std::max(attempt_->counts_from + rule.after, now + rule.after / 2);
-  const auto time_left = std::clamp(limits.leave().kill_at, now, kill_at) - now;
-  send_exit result{kill_at, !is_finished, time_left};
-  if (rule.then == hand_over_rule::reaction::call_off) {
-    ++round_;
-    result.wake_at = now + limits.exit_check_interval();
-  } else if (canary("MOVE_HAS_NO_TIME_LIMIT")) {
+  const auto time_left = std::clamp(limits.leave().kill_at, now, now + rule.after) - now;
+  send_exit result{now + limits.exit_check_interval(), !is_finished, time_left};
+  if (canary("MOVE_HAS_NO_TIME_LIMIT") && !is_offered())
     result.wake_at.reset();
-  }
   return result;
 }
 
-// An exit message that is still in the mailbox would end the instance after its handles have opened
-// again. So the time to quit begins when the instance has got to that message.
+// The time to quit begins when the instance has got to its exit message, and its children through
+// their backlogs. In an offer, a message that is still in the mailbox would also end the instance
+// after its handles have opened again.
 auto hand_over::on_exit_checked(time_point now, const hand_over_limits& limits, bool has_taken_exit)
   -> decision {
-  auto& taken_at = std::get<exiting>(attempt_->step).exit_taken_at;
-  if (!taken_at && has_taken_exit)
-    taken_at = now;
-  if (!taken_at)
-    return keep_waiting{now + limits.exit_check_interval()};
-  const auto end = *taken_at + limits.rule(kind(), hand_over_obstacle::ignored_exit).after;
-  if (now < end)
-    return keep_waiting{end};
+  auto& progress_at = attempt_->progress_at;
+  if (!progress_at && has_taken_exit)
+    progress_at = now;
+  const auto rule = limits.rule(kind(), hand_over_obstacle::ignored_exit);
+  const auto due = progress_at ? *progress_at + rule.after : time_point::max();
+  if (now < due)
+    return keep_waiting{std::min(now + limits.exit_check_interval(), due)};
+  if (rule.then == hand_over_rule::reaction::kill || canary("OFFER_KILLS")) {
+    std::get<exiting>(attempt_->step).is_overdue = true;
+    return kill_instance{};
+  }
   has_ignored_exit_ = true;
   return end_offer(ignores_exit_text);
 }
@@ -350,7 +384,6 @@ auto hand_over::end_offer(std::string why) -> decision {
   const auto offer = attempt_->from.offer;
   attempt_.reset();
   ++round_; // A check of this hand-over may still be on its way through the mailbox.
-  work_ = 0;
   return call_off{offer, std::move(why)};
 }
 
@@ -385,11 +418,11 @@ hand_over_kind hand_over::kind() const {
     return hand_over_kind::offer;
   if (reason() == stop_reason::idle || reason() == stop_reason::retire)
     return hand_over_kind::passivation;
-  return reason() == stop_reason::drain ? hand_over_kind::drain : hand_over_kind::move;
+  return hand_over_kind::order;
 }
 
 std::string hand_over::describe_work(const instance_reading& reading, bool is_called_back) const {
-  return describe_work_kinds(work_, reading, is_called_back);
+  return describe_work_kinds(attempt_ ? attempt_->work : 0, reading, is_called_back);
 }
 
 std::string hand_over::describe_step(const instance_reading& reading, bool is_called_back) const {
@@ -398,7 +431,7 @@ std::string hand_over::describe_step(const instance_reading& reading, bool is_ca
   const std::string waits = "its hand-over waits for ";
   if (is_past_work())
     return waits + "the instance to quit: its exit message is sent";
-  if (is_letting_go() && work_ == 0)
+  if (is_letting_go() && attempt_->work == 0)
     return waits + "the nodes of its callers to hold back their messages";
   return waits + describe_work(reading, is_called_back);
 }

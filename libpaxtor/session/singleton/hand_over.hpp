@@ -8,7 +8,11 @@
 ///    may need a request that a peer holds back, so the host opens a passage, and repeats step 1.
 /// 3. `exiting`: the instance gets its exit message.
 ///
-/// The table in `hand_over_limits::rule` says what happens if a step does not end by itself.
+/// No step is cut short while the instance makes progress, unless its node leaves. *Progress* is:
+/// - It, or a child, handles a message that is ahead of a survey. Each survey has only so many.
+/// - Its open work, which is requests and waiting messages, falls below its lowest level so far.
+/// Neither can go on for ever, not even in an instance that feeds itself. The table in
+/// `hand_over_limits::rule` says what happens without progress.
 
 #include <algorithm>
 #include <array>
@@ -32,8 +36,7 @@ namespace paxtor::session {
 
 /// The columns of the table.
 enum class hand_over_kind : std::uint8_t {
-  move,        ///< an order to move, restart or stop the singleton
-  drain,       ///< the order of a drain, or the leave of the host's node
+  order,       ///< a drain, a move, a restart, a stop, or the leave of the host's node
   passivation, ///< the instance is idle, or retires; that is never urgent
   offer,       ///< R22: the leader's move, which must cost nothing
 };
@@ -41,7 +44,6 @@ enum class hand_over_kind : std::uint8_t {
 /// The rows of the table.
 enum class hand_over_obstacle : std::uint8_t {
   silent_peer,
-  backlog,
   stall,
   work_left,
   ignored_exit,
@@ -83,38 +85,38 @@ public:
     const auto move = move_timeout_;
     const auto brief = std::min(peer, move) / 2;
     // clang-format off
-    const std::array<std::array<hand_over_rule, 4>, 5> table{{
-      // move              drain              passivation        offer
+    const std::array<std::array<hand_over_rule, 3>, 4> table{{
+      // order             passivation        offer
 
       // silent_peer: a peer does not let go. Counts from the request. `go_on` also counts from the
       // peer's last answer about any key, because a peer that lets go of others is only busy.
-      {{{go_on, peer},     {go_on, peer},     {wait, peer},      {call_off, peer / 2}}},
+      {{{go_on, peer},     {wait, peer},      {call_off, peer / 2}}},
 
-      // backlog: the instance has not got through its mailbox yet. Counts from the end of step 1.
-      {{{go_on, move / 2}, {go_on, move / 2}, {wait, move / 2},  {wait, brief}}},
+      // stall: a survey does not end, and no message ahead of it is handled. `kill` is for an
+      // instance in an `.await`, which would not see an exit message. For a child it means `go_on`.
+      // For a handler that blocks it means `wait`: a kill would take effect no sooner.
+      {{{kill, move},      {kill, move},      {call_off, move}}},
 
-      // stall: it makes no progress in that backlog. Counts from its last progress in step 2.
-      // `kill` spares a handler that blocks, because it could not interrupt that.
-      {{{wait},            {wait},            {kill, move},      {call_off, move}}},
+      // work_left: a survey has found that it owes a reply, waits for one, or has other work.
+      {{{go_on, move},     {go_on, move},     {call_off, brief}}},
 
-      // work_left: behind the backlog, it owes a reply, waits for one, or has other work. Counts
-      // from the end of step 1, or from the end of a backlog that the host has waited for.
-      {{{go_on, move / 2}, {go_on, move / 2}, {go_on, move / 2}, {call_off, brief}}},
-
-      // ignored_exit: it does not quit. `kill` counts as `work_left` does, and leaves at least half
-      // of this time for a last save. `call_off` counts from when it has got to its exit message.
-      {{{kill, move},      {kill, move},      {kill, move},      {call_off, move}}},
+      // ignored_exit: it has got to its exit message, and does not quit.
+      {{{kill, move},      {kill, move},      {call_off, move}}},
     }};
     // clang-format on
     return table.at(static_cast<std::size_t>(obstacle)).at(static_cast<std::size_t>(kind));
   }
   /// Passages, and the wait for the messages that an instance sends itself, take parts of this.
   [[nodiscard]] duration move_timeout() const { return move_timeout_; }
-  /// How often an offer checks whether the instance has got to its exit message.
-  [[nodiscard]] duration exit_check_interval() const { return peer_timeout_ / 2; }
+  /// How often the host checks an instance that has not quit at its exit message yet.
+  [[nodiscard]] duration exit_check_interval() const {
+    return std::min(peer_timeout_, move_timeout_) / 2;
+  }
 
   /// The node kills what is left after `grace`. The `leave_times` are 2/3, 3/4, 4/5 and all of it.
   void on_leaving(time_point now, duration grace);
+  /// A node that leaves waits no longer for the orders of its drain.
+  void hand_over_all_now(time_point now);
   /// The lease ends after `left`. In its last third, the `leave_times` of a node that leaves are
   /// at most 0, 7/10, 8/10 and all of `left`. A renewal brings those of the grace period back.
   void on_lease(time_point now, duration left);
@@ -220,9 +222,9 @@ public:
   /// messages, and a peer holds back a singleton's request to it.
   [[nodiscard]] decision on_checked(time_point now, const hand_over_limits& limits, work_left work,
                                     std::uint32_t round, bool wants_passage);
-  /// The instance has made no progress since then. `may_kill` is false while a handler blocks.
+  /// The instance or a child has got to no further message since then.
   [[nodiscard]] decision on_stalled(time_point now, const hand_over_limits& limits,
-                                    time_point since, bool may_kill);
+                                    time_point since, stall_cause cause);
   /// A move has got a cost. That calls off an offer, and nothing else.
   [[nodiscard]] decision on_cost(const std::string& cost);
   /// A handle on `node` has dropped messages. That calls off an offer whose instance has work left.
@@ -240,13 +242,14 @@ public:
     std::optional<survey_order> survey{};
   };
   /// Begins a survey unless one is under way. That may never end, so a check does not wait for it.
-  [[nodiscard]] finding on_read(time_point now, const hand_over_limits& limits, std::uint32_t round,
+  [[nodiscard]] finding on_read(time_point now, std::uint32_t round,
                                 const instance_reading& reading);
   /// The order for one pass of that survey.
   [[nodiscard]] survey_order survey_pass(time_point now, int pass,
                                          const instance_reading& reading) const;
   /// Its last pass has found this.
-  [[nodiscard]] finding on_surveyed(work_kinds found, const instance_reading& reading);
+  [[nodiscard]] finding on_surveyed(time_point now, const hand_over_limits& limits,
+                                    const survey_result& result, const instance_reading& reading);
 
   // -- its end ------------------------------------------------------------------------------------
   /// The singleton has ended, and its report awaits an order.
@@ -295,8 +298,6 @@ private:
     bool is_finished = false;
     /// Its time was up, and it was killed.
     bool is_overdue = false;
-    /// In an offer: when a check has first found that the instance has got to its exit message.
-    std::optional<time_point> exit_taken_at{};
   };
 
   /// One hand-over. It is on the heap, because a host may have a million singletons that stay.
@@ -304,11 +305,19 @@ private:
     origin from;
     time_point began_at;
     std::variant<letting_go, answering, exiting, unreported> step{};
-    /// The rows `backlog`, `work_left` and `ignored_exit` count from then.
-    time_point counts_from{};
-    /// A check has found that the instance has got through its backlog.
-    bool is_past_backlog = false;
-    /// For a tenth of the move timeout, the messages that the instance sends itself are work.
+    /// When the instance last got work from handles, or an order made more than an offer of this.
+    time_point fed_at{};
+    /// The rows `work_left` and `ignored_exit` count from then. None: they do not count yet.
+    std::optional<time_point> progress_at{};
+    /// The least open work since then.
+    std::optional<std::uint64_t> least_open{};
+    /// What the last survey has found.
+    work_kinds work = 0;
+    std::uint64_t awaited_replies = 0;
+    /// A child has used up the time of the row `stall`.
+    bool has_stalled_child = false;
+    /// The messages that the instance sends itself are work until a tenth of the move timeout after
+    /// its first survey. They may never end.
     std::optional<time_point> own_messages_until{};
     /// How long the peers took to let go for the first time.
     duration round_trip{};
@@ -328,8 +337,8 @@ private:
                                          const std::vector<awaited_peer>& peers);
   [[nodiscard]] decision on_work_checked(time_point now, const hand_over_limits& limits,
                                          work_left work, bool wants_passage);
-  [[nodiscard]] time_point end_of_answering(time_point now, const hand_over_limits& limits,
-                                            work_left work);
+  void restart_clock(time_point now);
+  void note_open_work(time_point now, const instance_reading& reading);
   [[nodiscard]] std::optional<passage_for> try_passage(time_point now,
                                                        const hand_over_limits& limits);
   [[nodiscard]] decision begin_exiting(time_point now, const hand_over_limits& limits,
@@ -342,12 +351,10 @@ private:
 
   // These outlast an offer that is called off, as its survey may.
   /// Only a check of this round proves that no work is left. It grows when a passage closes, when
-  /// an offer sends its exit message, and when an offer is called off.
+  /// the exit message is sent, and when an offer is called off.
   std::uint32_t round_ = 0;
   /// While a survey is under way: the round of the check that began it.
   std::optional<std::uint32_t> surveyed_round_;
-  /// What the last survey has found.
-  work_kinds work_ = 0;
   bool has_ignored_exit_ = false;
 };
 

@@ -139,11 +139,11 @@ void host::on_terminating(local_actor_id instance) {
     hosted->state = phase::terminating;
 }
 
-void host::on_exited(time_point now, local_actor_id instance, bool failed,
-                     const std::string& reason, const lost_work& lost) {
+std::string host::on_exited(time_point now, local_actor_id instance, bool failed,
+                            const std::string& reason, const lost_work& lost) {
   auto* hosted = find(instance);
   if (hosted == nullptr)
-    return;
+    return {};
   if (!failed)
     report_start(*hosted); // Otherwise one that `can_return` has failed to start.
   by_instance_.erase(instance);
@@ -151,7 +151,8 @@ void host::on_exited(time_point now, local_actor_id instance, bool failed,
   // An instance that has run for as long as the longest pause has recovered.
   if (now - hosted->spawned_at >= hosted->times.max_backoff)
     hosted->failures = 0;
-  if (const auto loss = hosted->hand_over.describe_loss(lost); !loss.empty())
+  auto loss = hosted->hand_over.describe_loss(lost);
+  if (!loss.empty())
     finish(now, *hosted, failed, std::string{ended_with_loss} + loss + " (" + reason + ")");
   else if (failed)
     fail(now, *hosted, reason);
@@ -161,6 +162,7 @@ void host::on_exited(time_point now, local_actor_id instance, bool failed,
     finish(now, *hosted, false, std::string{ended_retired});
   else
     finish(now, *hosted, false, reason);
+  return loss;
 }
 
 void host::on_stop(time_point now, local_actor_id first_instance, stop_reason cause,
@@ -383,7 +385,7 @@ std::optional<survey_order> host::on_work_read(time_point now,
   auto* hosted = find(check.instance);
   if (hosted == nullptr)
     return std::nullopt;
-  const auto found = hosted->hand_over.on_read(now, hand_over_limits_, check.round, reading);
+  const auto found = hosted->hand_over.on_read(now, check.round, reading);
   if (found.cost.empty())
     on_requests_checked(now, check.instance, found.work, found.round);
   else
@@ -401,7 +403,7 @@ std::optional<survey_order> host::on_surveyed(time_point now, local_actor_id ins
     return result.is_for_hand_over ? hosted->hand_over.survey_pass(now, result.pass + 1, reading)
                                    : idle_survey_pass(result.pass + 1, reading);
   if (result.is_for_hand_over) {
-    const auto found = hosted->hand_over.on_surveyed(result.found, reading);
+    const auto found = hosted->hand_over.on_surveyed(now, hand_over_limits_, result, reading);
     on_requests_checked(now, instance, found.work, found.round);
   } else {
     const bool active = work_that_counts(result.found, reading) != 0 || reading.has_new_message
@@ -499,6 +501,12 @@ std::optional<singleton_failures> host::failures_of(time_point now, const term& 
     result.restart_in = std::chrono::duration_cast<std::chrono::milliseconds>(
       std::max(hosted->due.value_or(now) - now, duration::zero()));
   return result;
+}
+
+bool host::has_instances() const {
+  return !by_instance_.empty() || std::ranges::any_of(all_, [](const auto& entry) {
+    return entry.second.state == phase::spawning;
+  });
 }
 
 bool host::empty() const {

@@ -33,8 +33,7 @@ struct host_limits {
   /// instance also waits this long for its first peer before it may be passivated, and an early
   /// request for a handle at most this long for its start order.
   duration peer_timeout = std::chrono::seconds{5};
-  /// An instance is killed this long after its last peer has let go. The host waits for open
-  /// requests during the first half.
+  /// A step of a hand-over ends when the instance has made no progress for this long.
   duration move_timeout = std::chrono::seconds{30};
   /// Unanswered `ask_to_let_go`, shared among the peers. Each peer may always have one.
   std::size_t open_let_gos = 1000;
@@ -109,6 +108,8 @@ public:
   /// The node drains itself, and kills what is left after `grace`. Every instance is asked to exit
   /// before the last quarter of that time, also one that the cluster does not move.
   void on_leaving(time_point now, duration grace) { hand_over_limits_.on_leaving(now, grace); }
+  /// After `on_leaving`: the next `tick` hands over every singleton, also those without an order.
+  void on_no_successor(time_point now) { hand_over_limits_.hand_over_all_now(now); }
   /// The instances are killed after `left` unless the lease is renewed. If the voters stop along
   /// with this node, that comes long before the end of its grace period. So a host that leaves
   /// hands over all singletons in the last third of its lease. One with work left gets its exit
@@ -125,9 +126,10 @@ public:
   void on_initialized(time_point now, local_actor_id instance);
   /// The instance takes no more messages, and `on_exited` will follow. Optional.
   void on_terminating(local_actor_id instance);
-  /// F9: the instance and all its children have ended.
-  void on_exited(time_point now, local_actor_id instance, bool failed, const std::string& reason,
-                 const lost_work& lost = {});
+  /// F9: the instance and all its children have ended. Returns what its hand-over has lost, for
+  /// people. Empty: nothing.
+  std::string on_exited(time_point now, local_actor_id instance, bool failed,
+                        const std::string& reason, const lost_work& lost = {});
   /// The instance wants to be passivated.
   void on_retire(time_point now, local_actor_id instance);
   /// An alarm that is due within the idle timeout counts as activity. Otherwise the cluster would
@@ -136,9 +138,8 @@ public:
                        const alarm_reading& alarm = {});
   void on_requests_checked(time_point now, local_actor_id instance, work_left work,
                            std::uint32_t round = 0);
-  /// The instance has made no progress since then, so it would not see an exit message. Once that
-  /// has lasted for the move timeout, an offer is called off, and a passivation kills it if it may.
-  void on_stalled(time_point now, local_actor_id instance, time_point since, bool may_kill = true);
+  /// The instance or a child has got to no further message since then. Repeat it while that lasts.
+  void on_stalled(time_point now, local_actor_id instance, time_point since, stall_cause cause);
   /// A move has got a cost, as in `on_hand_over`. It calls off an offer, and nothing else.
   void on_cost(time_point now, local_actor_id instance, const std::string& cost);
 
@@ -179,6 +180,9 @@ public:
   /// nullopt: the singleton is not here.
   [[nodiscard]] std::optional<singleton_failures> failures_of(time_point now, const term& name,
                                                               token grant) const;
+  [[nodiscard]] bool is_leaving() const { return hand_over_limits_.is_leaving(); }
+  /// True if an instance runs, or is being made.
+  [[nodiscard]] bool has_instances() const;
   [[nodiscard]] bool is_handed_over(local_actor_id instance) const;
   [[nodiscard]] bool is_offered(local_actor_id instance) const;
   /// A survey for a hand-over is under way.

@@ -98,9 +98,10 @@ void host::on_requests_checked(time_point now, local_actor_id instance, work_lef
             hosted->hand_over.on_checked(now, hand_over_limits_, work, round, wants_passage));
 }
 
-void host::on_stalled(time_point now, local_actor_id instance, time_point since, bool may_kill) {
+void host::on_stalled(time_point now, local_actor_id instance, time_point since,
+                      stall_cause cause) {
   if (auto* hosted = find(instance); hosted != nullptr && !hosted->stopped)
-    carry_out(now, *hosted, hosted->hand_over.on_stalled(now, hand_over_limits_, since, may_kill));
+    carry_out(now, *hosted, hosted->hand_over.on_stalled(now, hand_over_limits_, since, cause));
 }
 
 void host::on_cost(time_point now, local_actor_id instance, const std::string& cost) {

@@ -44,6 +44,13 @@ enum class work_left : std::uint8_t {
   waiting,
 };
 
+/// Why an instance does not get to a survey.
+enum class stall_cause : std::uint8_t {
+  await,   ///< It awaits a reply, and takes no message meanwhile.
+  handler, ///< One of its handlers does not return.
+  child,   ///< Either holds for one of its children.
+};
+
 /// What the driver can see of an instance at once, without asking it.
 struct instance_reading {
   bool is_durable = false;
@@ -54,6 +61,8 @@ struct instance_reading {
   bool owes_replies = false;
   /// Messages from handles are in its mailbox.
   bool has_unhandled_messages = false;
+  /// A measure of those messages and of the replies that it owes. Each one that is done lowers it.
+  std::uint64_t open_work = 0;
   /// R20: a request of it or of a child waits in a handle.
   bool has_held_requests = false;
   bool runs_jobs = false;
@@ -89,6 +98,8 @@ struct survey_result {
   bool is_for_hand_over = false;
   int pass = 1;
   work_kinds found = 0;
+  /// The open requests of the instance and its children.
+  std::uint64_t awaited_replies = 0;
 };
 
 [[nodiscard]] bool needs_another_pass(const survey_result& result, const instance_reading& reading);

@@ -1,5 +1,6 @@
 #include "net/caf/runtime/instance_traffic.hpp"
 
+#include <iterator>
 #include <utility>
 
 #include <caf/blocking_actor.hpp>
@@ -38,6 +39,12 @@ bool waits_for_message(const caf::strong_actor_ptr& instance) {
 bool awaits_replies(const caf::scheduled_actor& self) {
   return !(self.*&response_access::awaited_responses_).empty()
          || !(self.*&response_access::multiplexed_responses_).empty();
+}
+
+std::uint64_t count_awaited_replies(const caf::scheduled_actor& self) {
+  const auto& awaited = self.*&response_access::awaited_responses_;
+  return static_cast<std::uint64_t>(std::distance(awaited.begin(), awaited.end()))
+         + (self.*&response_access::multiplexed_responses_).size();
 }
 
 std::function<bool()> mark_mailbox(const caf::strong_actor_ptr& instance) {
@@ -109,8 +116,12 @@ void instance_traffic::probe(const caf::strong_actor_ptr& instance,
     look_past_await(instance, [self](caf::scheduled_actor& inside) {
       const auto& awaited = inside.*&response_access::awaited_responses_;
       const auto request = awaited.empty() ? 0 : std::get<0>(awaited.front()).integer_value();
-      const auto before = std::exchange(self->awaited_, request);
-      if (request == 0 || (before != 0 && before != request))
+      const awaiting found{request, waiting_messages_of(inside), oldest_message_of(inside)};
+      const auto before = std::exchange(self->last_look_, found);
+      // The handler of a reply may await the next one for ever, and then takes no message.
+      const bool took_message = found.oldest_message != before.oldest_message
+                                || found.waiting_messages < before.waiting_messages;
+      if (request == 0 || (before.request != 0 && before.request != request && took_message))
         self->flags_ &= ~counting;
       self->is_looking_ = false;
     });

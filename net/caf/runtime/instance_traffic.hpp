@@ -4,6 +4,7 @@
 /// What handles have sent to one instance of a singleton, as far as its host must know.
 
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -18,6 +19,9 @@ namespace paxtor::net {
 
 /// Whether `self` has sent a request that is not answered yet. Only `self` may call it.
 [[nodiscard]] bool awaits_replies(const caf::scheduled_actor& self);
+
+/// How many of them there are. Only `self` may call it.
+[[nodiscard]] std::uint64_t count_awaited_replies(const caf::scheduled_actor& self);
 
 /// False while the actor runs, or waits for a thread. Any thread may call it.
 [[nodiscard]] bool waits_for_message(const caf::strong_actor_ptr& instance);
@@ -77,9 +81,8 @@ public:
   [[nodiscard]] std::uint64_t open_requests() const;
 
   /// Asks an event-based instance for a sign of life. `is_probing` until it gets to its next
-  /// message, or awaits another reply. Messages are counted only meanwhile. Call it again while
-  /// that lasts. If this call begins a probe, the instance calls `on_mark` ahead of its backlog,
-  /// and again behind it.
+  /// message. Messages are counted only meanwhile. Call it again while that lasts. If this call
+  /// begins a probe, the instance calls `on_mark` ahead of its backlog, and again behind it.
   void probe(const caf::strong_actor_ptr& instance,
              const std::function<void(bool is_behind_backlog)>& on_mark = {});
   [[nodiscard]] bool is_probing() const {
@@ -96,8 +99,13 @@ private:
 
   std::atomic<unsigned> flags_ = 0;
   std::atomic<std::uint32_t> arrivals_ = 0;
-  /// The request that the instance awaited at the last look. Only its thread uses it.
-  std::uint64_t awaited_ = 0;
+  /// What the last look has found. Only the instance's thread uses it.
+  struct awaiting {
+    std::uint64_t request = 0;
+    std::size_t waiting_messages = 0;
+    /// Never followed.
+    const caf::mailbox_element* oldest_message = nullptr;
+  } last_look_;
   std::atomic<bool> is_looking_ = false;
   std::atomic<bool> ever_received_ = false;
 #if CAF_VERSION_MAJOR < 1

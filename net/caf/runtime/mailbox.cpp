@@ -37,6 +37,11 @@ std::size_t waiting_messages_of(caf::scheduled_actor& self) {
   return queue.total_task_size() + queue.cache().total_task_size();
 }
 
+const caf::mailbox_element* oldest_message_of(caf::scheduled_actor& self) {
+  auto& queue = self.get_normal_queue();
+  return queue.cache().empty() ? queue.peek() : queue.cache().peek();
+}
+
 // An urgent message would not do: once `.await` has skipped it, it waits for the next urgent one.
 // CAF puts the cache of skipped messages in front of the others after each handler.
 void handle_next(caf::scheduled_actor& self, caf::message message) {
@@ -157,6 +162,19 @@ std::size_t waiting_messages_of(caf::scheduled_actor& self) {
   while (auto* skipped = counted.pop())
     stash_of(self).push(skipped);
   return count;
+}
+
+const caf::mailbox_element* oldest_message_of(caf::scheduled_actor& self) {
+  const caf::mailbox_element* oldest = nullptr;
+  skipped_elements seen;
+  while (auto* skipped = stash_of(self).pop()) {
+    if (!skipped->mid.is_urgent_message())
+      oldest = skipped;
+    seen.push(skipped);
+  }
+  while (auto* skipped = seen.pop())
+    stash_of(self).push(skipped);
+  return oldest;
 }
 
 bool filter_mailbox(caf::scheduled_actor& actor, std::unique_ptr<mailbox_filter> filter) {

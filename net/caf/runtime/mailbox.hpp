@@ -20,6 +20,8 @@ void handle_next(caf::scheduled_actor& self, caf::message message);
 
 /// It includes those that are skipped. Only `self` may call it, in `look_past_await`.
 [[nodiscard]] std::size_t waiting_messages_of(caf::scheduled_actor& self);
+/// The first message of normal priority that `self` has put aside, or null. As above.
+[[nodiscard]] const caf::mailbox_element* oldest_message_of(caf::scheduled_actor& self);
 
 /// True from when an event-based actor takes a message until it finds its mailbox empty. So it is
 /// false for one that a message has woken, and that waits for a thread. With CAF 0.17 it is always

@@ -53,7 +53,8 @@ public:
   void count_children();
 
   /// True if a counted message is not handled yet, also one that the instance has skipped.
-  [[nodiscard]] bool has_unhandled() const { return state_.get()->bytes() > 0; }
+  [[nodiscard]] bool has_unhandled() const { return unhandled_bytes() > 0; }
+  [[nodiscard]] std::uint64_t unhandled_bytes() const { return state_.get()->bytes(); }
 
   /// With CAF 0.17, true while the instance handles a counted message. It adds to `runs_handler`.
   [[nodiscard]] bool is_in_turn() const;
