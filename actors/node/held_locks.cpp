@@ -35,7 +35,8 @@ std::string held_locks(const node& asker, const std::string& holder,
   const auto end = clock::now() + patience;
   std::vector<std::string> keys;
   list_options page{.node = holder};
-  for (bool has_more = true; has_more && keys.size() <= max_named_lock_keys && clock::now() < end;) {
+  for (bool has_more = true;
+       has_more && keys.size() <= max_named_lock_keys && clock::now() < end;) {
     has_more = false;
     page.deadline = std::chrono::ceil<std::chrono::milliseconds>(end - clock::now());
     self->request(agent, caf::infinite, detail::list_locks_call(page))
