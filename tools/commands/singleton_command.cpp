@@ -171,8 +171,8 @@ void add_singleton_command(CLI::App& app, command_line& line) {
     app.add_subcommand("singleton", "Stop, restart or move a singleton, or lift its quarantine");
   sub->require_subcommand(1);
   sub->footer(
-    R"(An instance ends as in a drain: it first handles the messages that it has. If work or messages
-are lost, the status is 1.
+    R"(An instance ends as in a drain: it first handles the messages that it has. If work or
+messages are lost, the status is 1.
 
 Example:
   paxtor singleton move billing shop-2)");
