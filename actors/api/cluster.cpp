@@ -12,8 +12,9 @@
 #include "actors/client/call.hpp"
 #include "actors/common/limits.hpp"
 #include "actors/durable/once_relay.hpp"
-#include "actors/singleton/singleton_proxy.hpp"
 #include "actors/node/self_drain.hpp"
+#include "actors/singleton/singleton_proxy.hpp"
+#include "net/caf/bytes/named_types.hpp"
 #include "net/caf/runtime/types.hpp"
 #include "net/caf/runtime/version.hpp"
 #include "net/telemetry/log.hpp"
@@ -173,6 +174,8 @@ caf::expected<cluster> join(caf::actor_system& sys, const caf::actor_system_conf
 
 caf::expected<cluster> join(caf::actor_system& sys, const node_options& options) {
   if (auto problem = actors::check_limits())
+    return problem;
+  if (auto problem = net::check_named_types())
     return problem;
   auto* home = actors::module::of(sys);
   if (home == nullptr)

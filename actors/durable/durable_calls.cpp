@@ -20,6 +20,8 @@
 #include "net/caf/bytes/user_content.hpp"
 #include "net/caf/durable/content_hash.hpp"
 #include "net/caf/runtime/error_marks.hpp"
+#include "net/caf/runtime/mailbox_limit.hpp"
+#include "net/caf/runtime/version.hpp"
 
 namespace paxtor::detail {
 
@@ -97,8 +99,11 @@ caf::message json_of_reply(caf::actor_system& sys, const durable_call& offer,
   std::string why;
   try {
     nlohmann::json value;
+    const enum_watch enums;
     if (!offer.write_reply(reply, value))
       why = "is (" + net::names_of(sys, reply) + "): give json_call that type";
+    else if (!enums.why().empty())
+      why = "has no JSON: " + enums.why();
     else if (nests_deeper(value, max_state_depth))
       why = "is nested too deeply";
     else

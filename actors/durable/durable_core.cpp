@@ -170,8 +170,6 @@ caf::behavior durable_core::make_behavior() {
 void durable_core::run_function() {
   handlers_ = std::exchange(setup_.make_behavior, nullptr)(self_);
   catch_all_ = catch_all::unknown;
-  if (lent_ != lent_to::nobody)
-    lent_ = lent_to::function;
   turns_.on_started(alarm_handlers_.contains({}));
 }
 
@@ -198,6 +196,7 @@ actors::request_times durable_core::end_start(actors::request_timer::moment bega
 
 caf::behavior durable_core::intercepted_handlers() {
   auto on_any_message = [this, own = own_handlers()](net::handler_call& call) mutable {
+    before_message();
     if (self_->current_message_id().is_request() || !call.invoke(own))
       on_message(call);
     after_message();
@@ -235,6 +234,7 @@ void durable_core::quit(caf::error reason) {
 
 void durable_core::on_exit() {
   break_promises(net::ended_before_save());
+  before_message();
   for (const auto& last : promises_.end(!has_had_fatal_turn_ && !turns_.hold_reply()))
     last.send();
   // These may hold handles.
@@ -251,6 +251,9 @@ void durable_core::on_exit() {
 }
 
 void durable_core::free_state() {
+  verifies_saves_ = has_image_ = false;
+  std::string{}.swap(image_);
+  fingerprint_ = {};
   (void)restore_value({}, 0);
   const auto& ended = turns_.instance();
   session::turn_runner empty{*this, {ended.name(), {}, {}, ended.settings()}};
@@ -386,8 +389,9 @@ void durable_core::decode_value(const blob& encoded, std::uint64_t schema) {
   unknown_ = format.find_unknown(value, self_->state_to_json(), schema);
 }
 
-void durable_core::load_value(void* state, const direct_codec* codec) {
+void durable_core::load_value(void* state, const direct_codec* codec, image_walker walk) {
   struct_ = state;
+  walk_struct_ = walk;
   struct_codec_ = codec;
   const auto& saved = turns_.instance();
   try {
@@ -400,15 +404,15 @@ void durable_core::load_value(void* state, const direct_codec* codec) {
       + "; the state is kept: correct the program or its upgrade function, or repair the state "
         "with 'paxtor state'"};
   }
+  remember_struct(saved.value(), false);
 }
 
 bool durable_core::restore_value(const blob& encoded, std::uint64_t schema) {
-  last_encoded_.reset();
-  has_unencoded_edit_ = false;
   try {
     self_->reset_state();
     unknown_ = {};
     decode_value(encoded, schema);
+    remember_struct(encoded, false);
     return true;
   } catch (...) {
     warn("a durable singleton cannot read its own state back", text_of_exception());
@@ -419,10 +423,9 @@ bool durable_core::restore_value(const blob& encoded, std::uint64_t schema) {
 result<blob> durable_core::encode_value() {
   // The next instance begins with the default anyway.
   auto bytes = encode_struct(turns_.instance().value().empty());
-  if (bytes) {
-    last_encoded_ = *bytes;
-    has_unencoded_edit_ = false;
-  }
+  if (bytes)
+    remember_struct(*bytes, !bytes->empty() && unknown_.empty()
+                              && turns_.instance().settings().schema >= setup_.options->schema);
   return bytes;
 }
 
@@ -433,7 +436,10 @@ result<blob> durable_core::encode_struct(bool omits_default) {
   if (auto bytes = unknown_.empty() ? format.encode_directly(struct_, omits_default) : std::nullopt)
     return std::move(*bytes);
   try {
+    const enum_watch enums;
     auto value = self_->state_to_json();
+    if (auto why = format.check_enums(enums); !why.empty())
+      return problem{std::move(why)};
     if (omits_default && value == self_->default_json())
       return blob{};
     return format.encode(std::move(value), unknown_);

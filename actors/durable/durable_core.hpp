@@ -63,7 +63,7 @@ public:
                const actors::durable_start& start);
 
   /// ERRORS: throws actors::unreadable_state.
-  void load_value(void* state, const direct_codec* codec);
+  void load_value(void* state, const direct_codec* codec, image_walker walk);
   [[nodiscard]] caf::behavior make_behavior();
   void on_exit();
 
@@ -163,24 +163,6 @@ private:
   struct json_call;
   class waiting_call;
 
-  /// C++ does not tell of a write through a reference that was kept from `edit()`. Only an encoding
-  /// shows it, which would make each read as slow as a write. So this compares the struct only
-  /// after code that can have captured such a reference: any handler, if the actor's function has
-  /// called `edit()`, and otherwise a `.then` or an `after_save`. Make it inside the turn.
-  class edit_watch {
-  public:
-    edit_watch(durable_core& core, bool is_continuation);
-    ~edit_watch();
-    edit_watch(const edit_watch&) = delete;
-    edit_watch& operator=(const edit_watch&) = delete;
-    edit_watch(edit_watch&&) = delete;
-    edit_watch& operator=(edit_watch&&) = delete;
-
-  private:
-    /// Null: it does not compare.
-    durable_core* core_ = nullptr;
-  };
-
   /// Few instances have waiting calls.
   struct waiting_room {
     session::waiting_calls calls;
@@ -228,6 +210,19 @@ private:
   void on_save_refused(errc code, const std::string& why,
                        const session::after_refusal& next) override;
 
+  // -- durable_edits.cpp: changes without `edit()` ------------------------------------------------
+  /// The struct as it is now is what `encoded` stands for. `is_fingerprint`: those are its bytes.
+  void remember_struct(const blob& encoded, bool is_fingerprint);
+  /// False: the struct has a part that only its `to_json` can see.
+  [[nodiscard]] bool copy_to_image();
+  /// The struct's bytes in this program's schema, without unknown data. They begin with the reason
+  /// if it cannot be saved.
+  [[nodiscard]] blob fingerprint(bool omits_default) const;
+  /// Code outside a turn, such as a monitor's, may have changed the struct and delivered a promise.
+  void before_message();
+
+  [[nodiscard]] bool has_unannounced_edit() override;
+
   // -- durable_turns.cpp: the user's code, and its failures ---------------------------------------
   /// The user's code is about to change something.
   void note_change();
@@ -238,8 +233,7 @@ private:
   /// Runs a handler that no request has caused. It is recorded if it is slow, because requests wait
   /// behind it.
   [[nodiscard]] session::turn_result run_timed(const char* subject,
-                                               const std::function<session::turn_result()>& code,
-                                               bool is_continuation = false);
+                                               const std::function<session::turn_result()>& code);
   /// `erasures` is as of the end of the turn that has sent the request.
   void on_response(net::handler_call& call, caf::behavior& handlers, std::uint64_t erasures);
   /// The current turn has stored something. Durable messages and jobs do not count.
@@ -310,7 +304,6 @@ private:
   // -- the courier's ------------------------------------------------------------------------------
   [[nodiscard]] std::variant<session::message_answer, session::turn_failure>
   run_message(const session::delivery::message& message) override {
-    const edit_watch watch{*this, false};
     return courier_.run_message(message);
   }
   [[nodiscard]] session::turn_result run_answer(const session::outgoing_message& message,
@@ -351,11 +344,11 @@ private:
   /// The user's struct, which `self_` owns. The codec is null if that needs a JSON tree.
   void* struct_ = nullptr;
   const direct_codec* struct_codec_ = nullptr;
-  /// For an edit_watch: who has called `edit()`, and the struct as of the last known change.
-  enum class lent_to : std::uint8_t { nobody, handler, function };
-  lent_to lent_ = lent_to::nobody;
-  bool has_unencoded_edit_ = false;
-  std::optional<blob> last_encoded_;
+  image_walker walk_struct_ = nullptr;
+  /// The struct as of its last known change. The image is much faster to compare.
+  std::string image_;
+  bool has_image_ = false;
+  blob fingerprint_;
 
   // The user's code.
   /// As collections::function_due_ms. None: the function is not postponed.

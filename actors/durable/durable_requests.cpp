@@ -115,7 +115,6 @@ auto durable_core::run_call(const call_to_run& call) -> finished_call {
     if (!call.invoke)
       return session::call_reply{true};
     const actors::turn_tracer::run traced{tracer_, call.trace, span_kind::request, queued_since()};
-    const edit_watch watch{*this, false};
     try {
       auto outcome = call.invoke();
       if (auto* failure = std::get_if<session::turn_failure>(&outcome))

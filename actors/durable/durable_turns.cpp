@@ -66,9 +66,7 @@ void durable_core::note_change() {
 void durable_core::note_edit() {
   note_change();
   turns_.on_edit();
-  lent_ = std::max(lent_, lent_to::handler);
-  last_encoded_.reset();
-  has_unencoded_edit_ = has_written_ = true;
+  has_written_ = true;
 }
 
 session::collections& durable_core::edit_rows() {
@@ -82,8 +80,8 @@ void durable_core::erase() {
   turns_.on_erase();
   self_->reset_state();
   unknown_ = {};
-  last_encoded_.emplace();
-  has_unencoded_edit_ = has_written_ = false;
+  remember_struct({}, false);
+  has_written_ = false;
   ++erasures_;
 }
 
@@ -191,9 +189,7 @@ bool durable_core::invoke_fallback(net::handler_call& call) {
 }
 
 session::turn_result durable_core::run_timed(const char* subject,
-                                             const std::function<session::turn_result()>& code,
-                                             bool is_continuation) {
-  const edit_watch watch{*this, is_continuation};
+                                             const std::function<session::turn_result()>& code) {
   const auto began = actors::type_meter::clock::now();
   auto failure = code();
   meter_->record_slow(instance_->key(), subject,
@@ -222,6 +218,7 @@ void durable_core::drop_requests() {
 }
 
 bool durable_core::has_written_state() {
+  turns_.notice_edit();
   const auto& table = rows().table();
   const auto is_stored = [&table](const std::string& name) {
     return !name.starts_with(session::outbox_prefix) && table.find(name) != nullptr;
@@ -242,9 +239,10 @@ void durable_core::on_response(net::handler_call& call, caf::behavior& handlers,
       return caught("in a .then");
     }
   };
+  before_message();
   const bool is_late = erasures != erasures_;
   turns_.on_response([&]() -> session::turn_result {
-    auto failure = run_timed("a response", std::cref(handler), true);
+    auto failure = run_timed("a response", std::cref(handler));
     if (failure || !is_late || !has_written_state())
       return failure;
     return turn_failure{turn_failure::kind::limit,
@@ -266,6 +264,7 @@ void durable_core::on_timeout() {
       return caught({});
     }
   };
+  before_message();
   turns_.on_timeout([&] { return run_timed("a timeout", handler); });
   after_message();
 }
@@ -300,7 +299,7 @@ session::turn_result durable_core::run_action(session::reply_id action) {
       return caught({});
     }
   };
-  return run_timed("after_save", std::cref(code), true);
+  return run_timed("after_save", std::cref(code));
 }
 
 // -- its failures ---------------------------------------------------------------------------------

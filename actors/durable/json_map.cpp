@@ -90,7 +90,10 @@ void json_map::put(const json& key, const void* value) const {
     refuse(why);
   auto bytes = format.encode_directly(value, false);
   // What `to_json` throws comes before all other errors.
+  const enum_watch enums;
   auto tree = bytes ? json{} : type_.to_json(value);
+  if (const auto why = format.check_enums(enums); !why.empty())
+    refuse(why);
   const auto name = checked_name(session::name_of_row(name_, key));
   session::unknown_data unknown;
   if (const auto* row = core_->rows().table().find(name))

@@ -50,8 +50,9 @@ bool value_format::decode_directly(const blob& bytes, std::uint64_t saved_schema
 std::optional<blob> value_format::encode_directly(const void* value, bool omits_default) const {
   if (direct == nullptr || write_schema < options.schema)
     return std::nullopt;
+  const detail::enum_watch enums;
   auto written = detail::cbor_writer::write(direct->put, value);
-  if (!written)
+  if (!written || !check_enums(enums).empty())
     return std::nullopt;
   if (omits_default) {
     const auto initial = detail::cbor_writer::write(direct->put_default, nullptr);
@@ -127,6 +128,10 @@ std::string value_format::check_enums(detail::enum_check check, const void* valu
   } catch (...) {
     return "it could not be read back: " + text_of_exception();
   }
+}
+
+std::string value_format::check_enums(const detail::enum_watch& enums) const {
+  return verifies && !enums.why().empty() ? "it could not be read back: " + enums.why() : "";
 }
 
 std::string value_format::downgrade(nlohmann::json& value) const {

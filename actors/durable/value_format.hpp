@@ -52,6 +52,8 @@ struct value_format {
 
   /// Returns why `value` would load as another one although its JSON does not, or an empty text.
   [[nodiscard]] std::string check_enums(detail::enum_check check, const void* value) const;
+  /// The same for what has been converted while `enums` watched.
+  [[nodiscard]] std::string check_enums(const detail::enum_watch& enums) const;
 
 private:
   void upgrade(nlohmann::json& value, std::uint64_t from) const;

@@ -5,6 +5,7 @@
 #include <cmath>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <unordered_set>
@@ -38,6 +39,28 @@ struct coat {
 };
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(coat, paint)
 
+struct primed : coat {};
+
+/// No search of its members finds the enum.
+class shed {
+public:
+  shed() = default;
+  explicit shed(color paint) : paint_(std::make_shared<color>(paint)) {}
+
+  friend void to_json(nlohmann::json& out, const shed& self) { out = *self.paint_; }
+  friend void from_json(const nlohmann::json& in, shed& self) { self = shed{in.get<color>()}; }
+
+private:
+  std::shared_ptr<color> paint_ = std::make_shared<color>(color::red);
+};
+
+inline void to_json(nlohmann::json& out, const std::unique_ptr<coat>& owned) {
+  out = *owned;
+}
+inline void from_json(const nlohmann::json& in, std::unique_ptr<coat>& owned) {
+  owned = std::make_unique<coat>(in.get<coat>());
+}
+
 struct house {
   color door = color::red;
   std::map<int, std::vector<coat>> walls{};
@@ -45,19 +68,24 @@ struct house {
   number code{};
   double area = 0;
   std::unordered_set<std::string> guests{};
+  shed annex{};
+  primed fence{};
   int unsaved = 0;
+  shed planned{};
   color draft = color::red;
   std::map<std::string, std::vector<coat>> drafts{};
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(house, door, walls, done, code, area, guests)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(house, door, walls, done, code, area, guests, annex,
+                                                fence)
 
 struct can {
   std::optional<color> paint{};
+  shed store{};
 };
 
 } // namespace saved_value_test
 
-PAXTOR_MESSAGE(saved_value_test::can, paint)
+PAXTOR_MESSAGE(saved_value_test::can, paint, store)
 
 namespace saved_value_test {
 
@@ -109,6 +137,17 @@ caf::behavior painter(paxtor::durable<house>* self) {
       self->edit() = {.draft = paint, .drafts = {{"hall", {{paint}}}}};
     else if (place == "door and draft")
       self->edit() = {.door = paint, .draft = paint};
+    else if (place == "hidden")
+      self->edit().annex = shed{paint};
+    else if (place == "hidden in a base")
+      self->edit().fence.paint = paint;
+    else if (place == "hidden and unsaved")
+      self->edit().planned = shed{paint};
+    else if (place == "hidden in a row")
+      self->map<int, can>("cans").put(1, {.store = shed{paint}});
+    else if (place == "hidden in a message")
+      self->send_durably(paxtor::cluster::of(self->system()).name("other", "painter"),
+                         can{.store = shed{paint}});
     else if (place == "row")
       self->map<int, color>("colors").put(1, paint);
     else if (place == "named row")
@@ -132,20 +171,24 @@ TEST_CASE("saved value: one that would load as another is refused") {
   auto& node = cluster.node("n1");
   const auto it = node.cluster().name("it", "painter");
   for (const std::string place :
-       {"door", "door and draft", "wall", "done", "row", "named row", "message"}) {
+       {"door", "door and draft", "wall", "done", "row", "named row", "message", "hidden",
+        "hidden in a base", "hidden in a row", "hidden in a message"}) {
     CAPTURE(place);
     const auto refused = node.request<int>(it, place, 2);
     REQUIRE_FALSE(refused);
     CHECK(paxtor::code_of(refused.error()) == paxtor::errc::invalid);
     const auto why = paxtor::describe(refused.error());
     CAPTURE(why);
-    CHECK(why.find(place == "done" ? "'/done' would load as another value"
-                                   : "the value 2 of an enum is written as \"red\"")
+    const auto* const expected = place.starts_with("hidden")
+                                   ? "the value 2 of the enum color would be read as its first"
+                                   : "the value 2 of an enum is written as \"red\"";
+    CHECK(why.find(place == "done" ? "'/done' would load as another value" : expected)
           != std::string::npos);
     CHECK(node.request<int>(it, place, 1) == 1);
   }
   CHECK(node.request<int>(it, std::string{"all that is sound"}, 1) == 1);
   CHECK(node.request<int>(it, std::string{"drafts"}, 2) == 2);
+  CHECK(node.request<int>(it, std::string{"hidden and unsaved"}, 2) == 2);
 }
 
 TEST_CASE("saved value: a JSON reply with an enum value that has no name is refused") {
@@ -155,6 +198,20 @@ TEST_CASE("saved value: a JSON reply with an enum value that has no name is refu
   CHECK(reply["paint"] == "green");
   CHECK_THROWS_WITH(offer.write_reply(caf::make_message(can{color::blue}), reply),
                     doctest::Contains("NLOHMANN_JSON_SERIALIZE_ENUM"));
+}
+
+TEST_CASE("saved value: an enum is found behind a unique_ptr") {
+  std::unique_ptr<coat> owned;
+  CHECK_NOTHROW(detail::check_enums(owned));
+  owned = std::make_unique<coat>(coat{color::blue});
+  CHECK_THROWS_WITH(detail::check_enums(owned), doctest::Contains("NLOHMANN_JSON_SERIALIZE_ENUM"));
+}
+
+TEST_CASE("saved value: the enum's macro converts as nlohmann's own") {
+  CHECK(nlohmann::json(color::green) == "green");
+  CHECK(nlohmann::json(color::blue) == "red");
+  CHECK((nlohmann::json("green").get<color>() == color::green));
+  CHECK((nlohmann::json("blue").get<color>() == color::red));
 }
 
 TEST_CASE("saved value: an enum is found at any depth") {

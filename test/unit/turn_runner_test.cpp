@@ -90,6 +90,48 @@ TEST_CASE("C16: a turn that fails leaves nothing and harms nobody, whatever its 
   }
 }
 
+TEST_CASE("C16: an unannounced edit is saved or undone, whatever the turn's cause") {
+  for (const auto cause : all_causes) {
+    for (const bool fails : {false, true}) {
+      CAPTURE(cause);
+      CAPTURE(fails);
+      turn_world w;
+      w.prepare(cause);
+      w.append("outside a turn, ");
+      w.code = [&] {
+        w.append_unannounced("inside");
+        return fails ? turn_result{thrown} : turn_result{};
+      };
+      w.take_turn(cause);
+      w.save_all();
+      CHECK_FALSE(w.is_fatal);
+      CHECK(w.value == (fails ? "outside a turn, " : "outside a turn, inside"));
+      CHECK(w.saved_value() == w.value);
+    }
+  }
+}
+
+TEST_CASE("C16: an unannounced edit holds back the reply, the action and the exit") {
+  turn_world w;
+  w.save_all();
+  SUBCASE("the reply") {
+    CHECK(w.call({}, [&w] { return w.append_unannounced("new"), turn_result{}; }).held);
+  }
+  SUBCASE("an action from outside a turn") {
+    w.append_unannounced("new");
+    w.after_save([] { return turn_result{}; });
+    w.turns->settle();
+    CHECK(w.actions.size() == 1);
+  }
+  SUBCASE("the exit") {
+    w.append_unannounced("new");
+    w.turns->close({}, 1s, false);
+    CHECK_FALSE(w.turns->may_exit(time_point{} + 1h));
+  }
+  w.save_all();
+  CHECK(w.saved_value() == "new");
+}
+
 TEST_CASE("C16: a type that is not transactional undoes nothing, and ends at any failure") {
   for (const auto cause : all_causes) {
     for (const auto& failure : {thrown, too_full}) {

@@ -38,6 +38,7 @@ struct turn_world : turn_driver {
   bool open_request = false;
   bool is_readable = true;
   bool is_leased = true;
+  bool is_edit_unannounced = false;
 
   // -- what it sees -------------------------------------------------------------------------------
   registry::cell stored{paxtor::index{1}};
@@ -61,11 +62,14 @@ struct turn_world : turn_driver {
   bool awaits_responses() override { return open_request; }
   result<blob> encode_value() override {
     ++encodings;
+    is_edit_unannounced = false;
     if (value == "deep")
       return problem{"it is too deep"};
     return blob{value};
   }
+  bool has_unannounced_edit() override { return is_edit_unannounced; }
   bool restore_value(const blob& encoded, std::uint64_t schema) override {
+    is_edit_unannounced = false;
     restored_schema = schema;
     value = encoded.view();
     return is_readable;
@@ -127,6 +131,10 @@ struct turn_world : turn_driver {
   void append(const std::string& text) {
     turns->on_change();
     turns->on_edit();
+    value += text;
+  }
+  void append_unannounced(const std::string& text) {
+    is_edit_unannounced = true;
     value += text;
   }
   void after_save(user_code action) { actions.emplace(turns->after_save(), std::move(action)); }

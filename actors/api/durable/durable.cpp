@@ -46,8 +46,9 @@ durable_actor::durable_actor(caf::actor_config& cfg, detail::durable_setup setup
 
 durable_actor::~durable_actor() = default;
 
-void durable_actor::load_value(void* state, const detail::direct_codec* codec) {
-  core_->load_value(state, codec);
+void durable_actor::load_value(void* state, const detail::direct_codec* codec,
+                               detail::image_walker walk) {
+  core_->load_value(state, codec, walk);
 }
 
 caf::behavior durable_actor::make_behavior() {

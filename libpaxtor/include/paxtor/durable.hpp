@@ -27,6 +27,7 @@
 #include <paxtor/config.hpp>
 #include <paxtor/detail/field_cbor.hpp>
 #include <paxtor/detail/field_enums.hpp>
+#include <paxtor/detail/field_image.hpp>
 #include <paxtor/detail/json_abi.hpp>
 #include <paxtor/detail/request_checks.hpp>
 #include <paxtor/durable_job.hpp>
@@ -57,7 +58,8 @@ struct durable_options {
   std::function<void(nlohmann::json& state, std::uint64_t from)> upgrade{};
   /// Refuses a struct, a row or a durable message as `invalid` if it would not load as it is.
   /// That costs one decoding, except for a struct or row that has only numbers, strings, their
-  /// standard containers and PAXTOR_MESSAGEs of these. The test kit does it even if this is false.
+  /// standard containers and PAXTOR_MESSAGEs of these. Also compares the struct after each handler,
+  /// so that a change without `edit()` is saved. The test kit does both even if this is false.
   bool verify_saves = true;
   /// Saved fields that T lacks are written back at any depth, and the start fails if such a field
   /// is in a list, or T lacks an enum value. If false, all of these are dropped but top-level
@@ -317,7 +319,7 @@ protected:
   durable_actor(caf::actor_config& cfg, detail::durable_setup setup);
 
   /// Reads the saved value into `state`. ERRORS: throws if it cannot, which fails the start.
-  void load_value(void* state, const detail::direct_codec* codec);
+  void load_value(void* state, const detail::direct_codec* codec, detail::image_walker walk);
   void note_edit();
 
 private:
@@ -378,7 +380,8 @@ class durable final : public durable_actor {
 public:
   durable(caf::actor_config& cfg, detail::durable_setup setup)
       : durable_actor(cfg, std::move(setup)) {
-    load_value(std::addressof(state_), has_json() ? detail::direct_codec_of<T>() : nullptr);
+    load_value(std::addressof(state_), has_json() ? detail::direct_codec_of<T>() : nullptr,
+               detail::walk_image<T>);
   }
 
   explicit durable(caf::actor_config& cfg) : durable_actor(cfg, {}) {
@@ -388,9 +391,9 @@ public:
 
   [[nodiscard]] const T& state() const { return state_; }
 
-  /// The state, for a change that is saved after this handler. The reference is good for this
-  /// handler, its `.then` and its `after_save`. One from the actor's function is good for all
-  /// handlers, but the struct is then encoded after each of them.
+  /// The state, for a change that is saved after this handler. A later change through a kept
+  /// reference is saved too (see `durable_options::verify_saves`). An undo and `erase` replace the
+  /// struct's contents, and so end references into its containers.
   T& edit() {
     note_edit();
     return state_;

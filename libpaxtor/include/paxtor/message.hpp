@@ -24,8 +24,8 @@
 /// clock, or a std::optional of one. Durations and times are counts in their own unit: milliseconds
 /// since 1970 for a paxtor::wall_time, and nanoseconds for a caf::timestamp or a caf::timespan.
 ///
-/// A field that is not listed would be neither sent nor saved, so that does not compile. C++ cannot
-/// count the fields of a class with a constructor or private members.
+/// A field that is not listed would be neither sent nor saved, so that does not compile. For a
+/// class with a constructor or private members, `join` fails instead.
 #define PAXTOR_MESSAGE(type, ...) PAXTOR_NAMED_FIELDS(type, #type, true __VA_OPT__(, ) __VA_ARGS__)
 
 /// The same for a struct that leaves out a field on purpose, such as a cache.
@@ -60,7 +60,7 @@ struct paxtor_global_scope;
   struct nlohmann::adl_serializer<::type> : paxtor::detail::named_json<::type> {};                 \
   template <>                                                                                      \
   inline const bool paxtor::detail::is_registered<::type> =                                        \
-    paxtor::detail::register_named<::type>();
+    paxtor::detail::register_named<::type, wants_all>();
 
 #define PAXTOR_COUNT_FIELD(field) +1
 #define PAXTOR_FIND_FIELD(field) || PaxtorFinder::template finds<decltype(PaxtorStruct::field)>()

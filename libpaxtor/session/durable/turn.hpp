@@ -171,6 +171,9 @@ public:
   // -- the user's value ---------------------------------------------------------------------------
   /// Empty bytes stand for the default value. ERRORS: the value cannot be saved.
   [[nodiscard]] virtual result<blob> encode_value() = 0;
+  /// True if the value has changed since it was last encoded, restored or erased. The user's code
+  /// can do that without `turn_runner::on_edit`, through a reference that it has kept.
+  [[nodiscard]] virtual bool has_unannounced_edit() { return false; }
   /// Replaces the value. False: it cannot be read.
   [[nodiscard]] virtual bool restore_value(const blob& encoded, std::uint64_t schema) = 0;
 

@@ -38,6 +38,8 @@ result<blob> answer_to_keep(answer_use use, const message_answer& answer) {
 } // namespace
 
 turn_runner::turn_scope::turn_scope(turn_runner& runner) : runner_(&runner) {
+  if (!runner_->new_actions_.empty())
+    runner_->notice_edit();
   runner_->instance_.end_turn();
 }
 
@@ -96,6 +98,13 @@ void turn_runner::on_edit() {
     turn_->before = keep_value();
   encoded_.reset();
   instance_.on_edit();
+}
+
+void turn_runner::notice_edit() {
+  if (awaits_encoding() || canary("UNANNOUNCED_EDIT_IS_LOST") || !driver_->has_unannounced_edit())
+    return;
+  on_change();
+  on_edit();
 }
 
 auto turn_runner::keep_value() -> value_before {
@@ -211,6 +220,9 @@ void turn_runner::make_room_in_save() {
 
 void turn_runner::begin_turn(turn_cause cause) {
   make_room_in_save();
+  // After an edit outside a turn. An unannounced edit would show too late to keep it for the undo.
+  if (awaits_encoding() && instance_.settings().transactional)
+    (void)encoded_value();
   driver_->keep_requests();
   turn_ = open_turn{new_actions_.size(), cause, changes_, rows().alarm_ms()};
 }
@@ -230,6 +242,7 @@ turn_result turn_runner::check_value() {
 turn_result turn_runner::run_turn(turn_cause cause, const std::function<turn_result()>& code) {
   begin_turn(cause);
   auto failure = code();
+  notice_edit();
   if (!failure)
     failure = check_value();
   if (failure && is_undone(instance_.settings(), failure->what) && undo_turn()) {
@@ -326,7 +339,8 @@ call_result turn_runner::on_call(const incoming_call& call, const call_handler& 
     });
     // A call that has failed may run when it comes again. A refusal is an answer, and so is final.
     const bool is_refusal = failure && failure->what == turn_failure::kind::refusal;
-    const bool has_changed = changes_ != earlier_changes && !canary("ADDED_KEY_GETS_NO_RECEIPT");
+    const bool has_changed =
+      (changes_ != earlier_changes || awaits_encoding()) && !canary("ADDED_KEY_GETS_NO_RECEIPT");
     const bool needs_receipt = call.key && (call.key->needed_for_ms == 0 || has_changed);
     if (needs_receipt && (!failure || is_refusal || canary("FAILED_TURN_LEAVES_RECEIPT")))
       instance_.record(now_ms, call.key->text, call.key->expires_ms,
@@ -580,6 +594,9 @@ void turn_runner::on_save_failed(errc code, const std::string& why) {
 void turn_runner::close(time_point now, duration patience, bool was_asked) {
   if (!is_running())
     return;
+  // A turn that closes is checked at its end.
+  if (!turn_)
+    notice_edit();
   phase_ = closing{was_asked ? now + patience : time_point{},
                    now + std::min<duration>(last_sends, patience),
                    now + std::min<duration>(last_sends_after_erase, patience)};

@@ -49,6 +49,9 @@ public:
   [[nodiscard]] bool is_not_yet() const { return turn_ && turn_->is_not_yet; }
   /// Call it before the value changes.
   void on_edit();
+  /// Takes a change without `on_edit` for an edit. Each turn ends with this. Call it between turns
+  /// if other code may have made a reply.
+  void notice_edit();
   /// Call it before the value is reset. It erases the maps, the alarms and the tag.
   void on_erase();
   [[nodiscard]] collections& rows() { return instance_.rows(); }
@@ -182,6 +185,8 @@ private:
   void run_alarms(std::uint64_t now_ms);
   void run_action(reply_id action);
 
+  /// The value has an edit that is not encoded yet, so a further change would not show.
+  [[nodiscard]] bool awaits_encoding() const { return instance_.edited() && !encoded_; }
   /// Empty unless the value is edited.
   [[nodiscard]] result<blob> encoded_value();
   void save(std::uint64_t now_ms);

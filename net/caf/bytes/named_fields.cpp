@@ -10,6 +10,25 @@
 
 namespace paxtor::detail {
 
+namespace {
+
+thread_local const enum_watch* innermost_enum_watch = nullptr;
+
+} // namespace
+
+enum_watch::enum_watch() : outer_(std::exchange(innermost_enum_watch, this)) {}
+
+enum_watch::~enum_watch() {
+  innermost_enum_watch = outer_;
+}
+
+void enum_watch::note(const char* type, std::int64_t value) {
+  for (const auto* watch = innermost_enum_watch; watch != nullptr; watch = watch->outer_)
+    if (watch->why_.empty())
+      watch->why_ = "the value " + std::to_string(value) + " of the enum " + type
+                    + " would be read as its first value: list it in NLOHMANN_JSON_SERIALIZE_ENUM";
+}
+
 void begin_fields(nlohmann::json& object) {
   object = nlohmann::json::object();
 }
@@ -61,13 +80,16 @@ caf::error pack_fields(const void* value, cbor_putter put, json_writer write, st
   } catch (const std::exception& error) {
     return make_error(errc::invalid, error.what());
   }
-  if (auto direct = cbor_writer::write(put, value)) {
+  const enum_watch enums;
+  if (auto direct = cbor_writer::write(put, value); direct && enums.why().empty()) {
     bytes = std::move(direct->bytes);
     return {};
   }
   try {
     nlohmann::json object;
     write(object, value);
+    if (!enums.why().empty())
+      return make_error(errc::invalid, enums.why());
     auto encoded = encode_cbor(std::move(object));
     if (!encoded)
       return make_error(errc::invalid, encoded.why());

@@ -10,6 +10,7 @@
 #include <caf/binary_deserializer.hpp>
 
 #include <paxtor/detail/named_fields.hpp>
+#include <paxtor/error.hpp>
 
 namespace paxtor::net {
 
@@ -64,6 +65,16 @@ const detail::field_shape* shape_of_element(const content& message, std::size_t 
 #endif
   const auto shape = named_type_list::instance().find_shape(name);
   return shape != nullptr ? &shape() : nullptr;
+}
+
+caf::error check_named_types() {
+  for (const auto& type : named_type_list::instance().all())
+    if (type.has_unlisted_member != nullptr && type.has_unlisted_member())
+      return make_error(errc::invalid,
+                        std::string{type.name}
+                          + " has a field that would be neither sent nor saved: "
+                            "list it, or write PAXTOR_PARTIAL_MESSAGE if you mean that");
+  return {};
 }
 
 void set_release(caf::actor_system_config& cfg, const std::string& name_space) {

@@ -24,6 +24,9 @@ namespace paxtor::net {
 [[nodiscard]] const detail::field_shape* shape_of_element(const content& message,
                                                           std::size_t index);
 
+/// ERRORS: invalid, if a PAXTOR_MESSAGE leaves out a member that the compiler could not count.
+[[nodiscard]] caf::error check_named_types();
+
 void set_release(caf::actor_system_config& cfg, const std::string& name_space);
 
 /// The node's namespace with "::". Empty outside of tests.

@@ -297,6 +297,10 @@ caf::strong_actor_ptr& promise_catcher::sender_of(caf::mailbox_element& message)
 
 // -- around a turn --------------------------------------------------------------------------------
 
+bool promise_catcher::has_replies() const {
+  return shared_ && shared_->has_any;
+}
+
 void promise_catcher::begin_turn() {
   catcher_in_turn = shared_.get();
   if (!shared_ || !shared_->has_any)

@@ -40,6 +40,8 @@ public:
   /// Never the trap.
   [[nodiscard]] caf::strong_actor_ptr& sender_of(caf::mailbox_element& message);
 
+  /// True if `take` would return a reply.
+  [[nodiscard]] bool has_replies() const;
   /// These four are as in session::promised_replies. `take` or `end` must follow `begin_turn`
   /// before the actor gives up its thread.
   void begin_turn();

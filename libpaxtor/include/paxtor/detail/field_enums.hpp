@@ -2,12 +2,16 @@
 
 /// \file
 /// NLOHMANN_JSON_SERIALIZE_ENUM writes a value that it does not list as its first one. The JSON
-/// shows no trace of that, so this looks for such values in the C++ object itself.
+/// shows no trace of that. So this header defines the macro again, with the same conversions, and
+/// lets it report such a value. For an enum that was declared before this header, it also looks for
+/// such values in the C++ object itself.
 
 #include <array>
 #include <cstddef>
 #include <cstdint>
 #include <exception>
+#include <memory>
+#include <string>
 #include <tuple>
 #include <type_traits>
 #include <utility>
@@ -26,12 +30,38 @@ using enum_check = void (*)(const void* value);
 [[noreturn]] PAXTOR_JSON_ABI void refuse_enum(std::int64_t value, const nlohmann::json& written,
                                               std::int64_t read);
 
+/// Notes the first unlisted enum value that this thread converts to JSON while it exists. An inner
+/// watch tells the outer one too.
+class enum_watch {
+public:
+  enum_watch();
+  ~enum_watch();
+  enum_watch(const enum_watch&) = delete;
+  enum_watch& operator=(const enum_watch&) = delete;
+  enum_watch(enum_watch&&) = delete;
+  enum_watch& operator=(enum_watch&&) = delete;
+
+  /// Empty if there was none.
+  [[nodiscard]] const std::string& why() const { return why_; }
+  static void note(const char* type, std::int64_t value);
+
+private:
+  const enum_watch* outer_;
+  mutable std::string why_;
+};
+
+template <class T>
+inline constexpr bool is_owning_pointer = false;
+template <class T>
+inline constexpr bool is_owning_pointer<std::unique_ptr<T>> = !std::is_array_v<T>;
+
 template <class T>
 inline constexpr bool is_std_array = false;
 template <class Item, std::size_t Size>
 inline constexpr bool is_std_array<std::array<Item, Size>> = true;
 
-/// Views and pointers are left out: in a member that is not saved, they may dangle.
+/// Views and pointers that do not own alone are left out. In a member that is not saved, they may
+/// dangle, form a cycle, or lead to an object that another thread writes.
 template <class T>
 concept owns_items = is_std_array<T> || requires(const T& items) {
   typename T::allocator_type;
@@ -99,6 +129,8 @@ struct enum_finder {
       return named_fields<T>::template has_field<T, inner>();
     else if constexpr (is_optional_field<T> || owns_items<T>)
       return inner::template finds<typename T::value_type>();
+    else if constexpr (is_owning_pointer<T>)
+      return json_convertible<T> && inner::template finds<typename T::element_type>();
     else if constexpr (is_variant<T>)
       return inner::finds_any(typename alternatives_of<T>::type{});
     else if constexpr (requires(const T& value) { detail::visit_parts(value, part_lister{}); })
@@ -215,7 +247,7 @@ void check_enums([[maybe_unused]] const T& value) {
   } else if constexpr (named_message<T>) {
     named_fields<T>::each(
       value, [](const char* /*name*/, const auto& field) { detail::check_enums(field); });
-  } else if constexpr (is_optional_field<T>) {
+  } else if constexpr (is_optional_field<T> || is_owning_pointer<T>) {
     if (value)
       detail::check_enums(*value);
   } else if constexpr (std::is_array_v<T> || owns_items<T>) {
@@ -241,3 +273,32 @@ constexpr enum_check enum_check_of() {
 }
 
 } // namespace paxtor::detail
+
+// NOLINTBEGIN(bugprone-macro-parentheses, *-avoid-c-arrays): as in nlohmann's own.
+#undef NLOHMANN_JSON_SERIALIZE_ENUM
+#define NLOHMANN_JSON_SERIALIZE_ENUM(type, ...)                                                    \
+  template <class BasicJsonType>                                                                   \
+  inline void to_json(BasicJsonType& paxtor_json, const type& paxtor_value) {                      \
+    static_assert(std::is_enum_v<type>, #type " must be an enum!");                                \
+    static const std::pair<type, BasicJsonType> paxtor_names[] = __VA_ARGS__;                      \
+    for (const auto& paxtor_name : paxtor_names) {                                                 \
+      if (paxtor_name.first == paxtor_value) {                                                     \
+        paxtor_json = paxtor_name.second;                                                          \
+        return;                                                                                    \
+      }                                                                                            \
+    }                                                                                              \
+    ::paxtor::detail::enum_watch::note(#type, static_cast<std::int64_t>(paxtor_value));            \
+    paxtor_json = paxtor_names[0].second;                                                          \
+  }                                                                                                \
+  template <class BasicJsonType>                                                                   \
+  inline void from_json(const BasicJsonType& paxtor_json, type& paxtor_value) {                    \
+    static const std::pair<type, BasicJsonType> paxtor_names[] = __VA_ARGS__;                      \
+    for (const auto& paxtor_name : paxtor_names) {                                                 \
+      if (paxtor_name.second == paxtor_json) {                                                     \
+        paxtor_value = paxtor_name.first;                                                          \
+        return;                                                                                    \
+      }                                                                                            \
+    }                                                                                              \
+    paxtor_value = paxtor_names[0].first;                                                          \
+  }
+// NOLINTEND(bugprone-macro-parentheses, *-avoid-c-arrays)

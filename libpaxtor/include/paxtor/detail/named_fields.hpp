@@ -18,6 +18,7 @@
 #include <paxtor/detail/field_cbor.hpp>
 #include <paxtor/detail/field_enums.hpp>
 #include <paxtor/detail/field_json.hpp>
+#include <paxtor/detail/field_layout.hpp>
 #include <paxtor/detail/field_members.hpp>
 #include <paxtor/detail/field_shape.hpp>
 #include <paxtor/detail/json_abi.hpp>
@@ -57,9 +58,23 @@ constexpr bool has_unlisted_field() {
     return false;
 }
 
+using member_check = bool (*)();
+
+/// Null if `has_unlisted_field` is exact for a T.
+template <class T, bool WantsAll>
+constexpr member_check member_check_of() {
+  if constexpr (!WantsAll || std::is_empty_v<T>)
+    return nullptr; // NOLINT(bugprone-branch-clone): the next condition is slow to compile
+  else if constexpr (has_visitable_members<T>())
+    return nullptr;
+  else
+    return has_unlisted_member<T>;
+}
+
 struct named_type {
   std::string_view name;
   shape_getter shape;
+  member_check has_unlisted_member;
 #ifndef CAF_VERSION_MAJOR
   const std::type_info* info;
   caf::type_erased_value_ptr (*make)();
@@ -69,15 +84,16 @@ struct named_type {
 /// Actor systems that start from now on know the type. Returns true.
 bool add_named_type(const named_type& type);
 
-template <class T>
+template <class T, bool WantsAll>
 bool register_named() {
   // Instantiated from here, the error about a field names the user's line and none of CAF's.
   (void)&named_json<T>::to_json;
+  constexpr auto check = member_check_of<T, WantsAll>();
 #ifdef CAF_VERSION_MAJOR
-  return tell_caf<T>() && add_named_type({named_fields<T>::name, shape_of<T>});
+  return tell_caf<T>() && add_named_type({named_fields<T>::name, shape_of<T>, check});
 #else
   return add_named_type(
-    {named_fields<T>::name, shape_of<T>, &typeid(T), &caf::make_type_erased_value<T>});
+    {named_fields<T>::name, shape_of<T>, check, &typeid(T), &caf::make_type_erased_value<T>});
 #endif
 }
 
