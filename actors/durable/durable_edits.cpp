@@ -91,7 +91,7 @@ bool durable_core::copy_to_image() {
 void durable_core::remember_struct(const blob& encoded, bool is_fingerprint) {
   if (!verifies_saves_)
     return;
-  // Beside an image, other bytes will do: at worst, a change of an unsaved member counts as an edit.
+  // Beside an image, other bytes will do: at worst, a changed cache then counts as an edit.
   fingerprint_ = copy_to_image() || is_fingerprint ? encoded : fingerprint(false);
 }
 
