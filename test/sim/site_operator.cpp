@@ -160,6 +160,8 @@ std::string site_operator::missing() const {
              + to_string(wanted) + " " + join.get().obstacle();
     if (!join.reaches_all_voters())
       return node->name() + " has no link with some voter";
+    if (node->votes() && node->voter().get().terms().needs_token_floor_above)
+      return node->name() + " still needs a token floor";
   }
   return {};
 }
