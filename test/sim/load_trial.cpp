@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <utility>
 
 namespace paxtor::sim {
 
@@ -23,6 +24,8 @@ void load_trial::run(moment since) {
     return;
   ++all_.counts.load_trials;
   auto& writer = *processes_[random_.below(processes_.size())];
+  writer_ = &writer;
+  silent_since_ = all_.events.now();
   all_.note(writer.number(), writer.name() + " writes and reads much over narrow links");
   throttle(all_.times.heartbeat);
   if (random_.chance(30))
@@ -37,12 +40,16 @@ void load_trial::run(moment since) {
       return node.submit(now, command, {});
     });
   await_answers();
+  // F8: no probe can tell whether a relay is slow or has lost the commands.
+  const auto repeats = has_used_relay() ? silences_ : 0;
+  if (repeats != 0)
+    all_.note(repeats, writer.name() + " has waited two ttls for a relay, and may send again");
   for (std::size_t i = 0; i < load_values && !all_.judge.closed(); ++i)
     (void)writer.node().request("a large get", [&](session::node_core& node, time_point now) {
       return node.get_agent().ask(now, registry::query_get{load_bucket, key}, {});
     });
   await_answers();
-  check_bytes(writer);
+  check_bytes(repeats);
   throttle({});
   for (const auto& node : processes_)
     node->disk_slowness = 1;
@@ -82,7 +89,10 @@ void load_trial::await_answers() {
       check_state();
     }
   };
-  run_while([this] { return !all_.outcomes.all_answered(); });
+  run_while([this] {
+    watch_silence();
+    return !all_.outcomes.all_answered();
+  });
   if (all_.judge.closed())
     return;
   run_while([this, last = leader_->voter().last_index()] {
@@ -100,20 +110,39 @@ void load_trial::check_state() {
     fail(leader_->name() + " has lost the leader's role");
 }
 
-void load_trial::check_bytes(const process& writer) {
+void load_trial::watch_silence() {
+  const auto now = all_.events.now();
+  // This looks once a heartbeat, so it sees the last answer late.
+  const bool too_long = now - silent_since_ >= 2 * writer_->leases().ttl - all_.times.heartbeat;
+  const auto before = std::exchange(answers_, all_.outcomes.completed_count());
+  silences_ += too_long ? 1 : 0;
+  if (too_long || answers_ != before)
+    silent_since_ = now;
+}
+
+bool load_trial::has_used_relay() const {
+  return writer_ != leader_ && std::ranges::any_of(processes_, [this](const auto& node) {
+           return node.get() != leader_
+                  && all_.net.bulk_bytes(writer_->number(), node->number()) != 0;
+         });
+}
+
+void load_trial::check_bytes(std::size_t repeats) {
   if (all_.judge.closed())
     return;
+  // A copy that comes after its command was applied is proposed and answered again.
+  const auto puts = (1 + repeats) * load_values;
   const auto& voters = leader_->voter().voters();
   for (const auto& node : processes_) {
     // The answer to a put has the value too.
-    auto needed = node.get() == &writer ? 2 * load_values : 0;
+    auto needed = node.get() == writer_ ? puts + load_values : 0;
     if (node->votes() && !voters.contains(node->voter().id()))
-      needed += load_values;
+      needed += puts;
     // This network also carries the accepts for a voter whose store is lost.
     for (const auto& member : voters.members)
-      needed += all_.where.voters.at(member.id) == node->number() ? load_values : 0;
+      needed += all_.where.voters.at(member.id) == node->number() ? puts : 0;
     // A relay needs the values that it passes on. Copies among them count against the leader.
-    if (node.get() != &writer)
+    if (node.get() != writer_)
       needed += all_.net.bulk_bytes(node->number(), leader_->number()) / load_value_bytes;
     const auto got = all_.net.bulk_bytes_to(node->number()) / load_value_bytes;
     // A snapshot may bring a value again. If the log is shorter than the load, a voter on a narrow

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <cstddef>
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -27,7 +29,11 @@ private:
   /// Runs until all requests are answered, and all voters have applied them.
   void await_answers();
   void check_state();
-  void check_bytes(const process& writer);
+  /// Counts how often two ttls of the writer pass without an answer.
+  void watch_silence();
+  /// `repeats`: how often F8 lets the writer send its commands again.
+  void check_bytes(std::size_t repeats);
+  [[nodiscard]] bool has_used_relay() const;
   void run_until(moment end);
   void fail(const std::string& problem);
 
@@ -35,7 +41,11 @@ private:
   process_list& processes_;
   generator random_;
   process* leader_ = nullptr;
+  process* writer_ = nullptr;
   ballot epoch_;
+  std::uint64_t answers_ = 0;
+  moment silent_since_{};
+  std::size_t silences_ = 0;
   /// By the number of the process.
   std::vector<session_id> sessions_;
 };
