@@ -42,7 +42,8 @@ cluster_id cluster_of(const configuration& voters) {
 }
 
 formation::formation(std::string self_name, std::vector<std::string> names, const recovered& state,
-                     std::map<std::string, std::string> addresses, bool may_found)
+                     std::map<std::string, std::string> addresses, bool may_found,
+                     std::uint64_t own_level)
     : name_(std::move(self_name)),
       self_(state.self),
       names_(std::move(names)),
@@ -51,12 +52,13 @@ formation::formation(std::string self_name, std::vector<std::string> names, cons
       safe_(state.formation),
       seed_(state.seed),
       seed_digest_(seed_digest(state)),
-      may_found_(may_found) {
+      may_found_(may_found),
+      own_level_(own_level) {
   std::sort(names_.begin(), names_.end());
   // L5: whoever has voted is formed, also if the crash came before that was written.
   const bool voted = state.promised.valid() || !state.accepted.empty() || state.snapshot;
   if (pledge_ && !pledge_->formed && voted)
-    write_down(pledge_->cluster, pledge_->voters, true, pledge_->legacy);
+    write_down(pledge_->cluster, pledge_->voters, true, pledge_->level, pledge_->legacy);
   consider();
 }
 
@@ -109,6 +111,7 @@ std::string formation::seed_conflict(const formation_report& peer) const {
 }
 
 recovered formation::start_state(recovered stored) const {
+  stored.formation = pledge_;
   return with_seed_installed(std::move(stored), voters());
 }
 
@@ -125,7 +128,7 @@ void formation::hear_formed(const formation_report& peer) {
   }
   // Another pledge is given up only for this: it can never decide, for this peer will not join it.
   // If the cluster does not name our voter_id, this store is new to it: a standby, without a vote.
-  write_down(peer.pledged, peer.voters, true, peer.legacy);
+  write_down(peer.pledged, peer.voters, true, peer.level, peer.legacy);
 }
 
 void formation::heard_voters(const configuration& current) {
@@ -142,10 +145,13 @@ void formation::consider() {
   if (!std::binary_search(names_.begin(), names_.end(), name_))
     return;
   configuration now;
+  auto level = own_level_;
   for (const auto& name : names_) {
     const auto pos = heard_.find(name);
     if (name != name_ && pos == heard_.end())
       return;
+    if (name != name_)
+      level = std::min(level, pos->second.level);
     const auto address = addresses_.find(name);
     now.members.push_back({name == name_ ? self_ : pos->second.voter, name,
                            address != addresses_.end() ? address->second : std::string{}});
@@ -155,7 +161,7 @@ void formation::consider() {
     return;
   const auto cluster = cluster_of(now);
   if (!pledge_ || pledge_->cluster != cluster) {
-    write_down(cluster, std::move(now), false);
+    write_down(cluster, std::move(now), false, level);
     return;
   }
   // The own pledge must be durable before it counts, as the others' were before they told.
@@ -163,7 +169,7 @@ void formation::consider() {
       && (canary("FORMED_BY_ONE_PLEDGE")
           || std::all_of(names_.begin(), names_.end(),
                          [this](const auto& name) { return alike(name); })))
-    write_down(pledge_->cluster, pledge_->voters, true);
+    write_down(pledge_->cluster, pledge_->voters, true, level);
 }
 
 bool formation::alike(const std::string& name) const {
@@ -173,9 +179,10 @@ bool formation::alike(const std::string& name) const {
   return pos != heard_.end() && pledge_ && pos->second.pledged == pledge_->cluster;
 }
 
-void formation::write_down(cluster_id cluster, configuration voters, bool formed, bool legacy) {
+void formation::write_down(cluster_id cluster, configuration voters, bool formed,
+                           std::uint64_t level, bool legacy) {
   const bool founds = formed && voters.contains(self_) && seed_digest_.empty();
-  pledge_ = write_formation{cluster, std::move(voters), formed, legacy, founds};
+  pledge_ = write_formation{cluster, std::move(voters), formed, legacy, founds, level};
   last_write_ = last_write_.next();
   writes_.push_back(write{last_write_, {*pledge_}});
   if (formed && seed_)
@@ -206,6 +213,7 @@ formation_report formation::report() const {
     result.formed = safe_->formed;
     result.legacy = safe_->legacy;
   }
+  result.level = result.formed ? safe_->level : own_level_;
   return result;
 }
 

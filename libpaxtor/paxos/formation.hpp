@@ -24,7 +24,11 @@ struct formation_report {
   bool legacy = false; ///< as in write_formation
   /// The backup that its store was restored from (seed.hpp); empty if there is none.
   std::string seed{};
-  void fields(auto& archive) { archive(name, voter, pledged, voters, formed, legacy, seed); }
+  /// V1: the highest feature level that it applies. Once it is formed, write_formation::level.
+  std::uint64_t level = 0;
+  void fields(auto& archive) {
+    archive(name, voter, pledged, voters, formed, legacy, seed, unless_default{level});
+  }
 };
 
 /// The id of the cluster that these voters make: the same on every voter, never 0.
@@ -49,8 +53,10 @@ public:
   /// `names` are the initial voters' names (once each: the caller has checked). If this one's is
   /// not among them it never pledges: it waits for a cluster that has formed, to be its standby.
   /// `addresses`: where the initial voters are, by name, as far as known.
+  /// `own_level`: the highest feature level that this voter applies.
   formation(std::string self_name, std::vector<std::string> names, const recovered& state,
-            std::map<std::string, std::string> addresses = {}, bool may_found = true);
+            std::map<std::string, std::string> addresses = {}, bool may_found = true,
+            std::uint64_t own_level = 0);
 
   /// L5: while founding is not allowed, this voter makes no pledge and completes none. It still
   /// takes over a cluster that has formed.
@@ -68,7 +74,7 @@ public:
   /// restored from the same backup (seed.hpp). Otherwise the result is empty.
   [[nodiscard]] std::string seed_conflict(const formation_report& peer) const;
 
-  /// The state that the roles start with: `stored`, with its seed as the first snapshot.
+  /// The state that the roles start with: `stored`, formed, with its seed as the first snapshot.
   /// REQUIRES: phase::formed.
   [[nodiscard]] recovered start_state(recovered stored) const;
 
@@ -98,7 +104,8 @@ public:
 private:
   void hear_formed(const formation_report& peer);
   void consider();
-  void write_down(cluster_id cluster, configuration voters, bool formed, bool legacy = false);
+  void write_down(cluster_id cluster, configuration voters, bool formed, std::uint64_t level,
+                  bool legacy = false);
   [[nodiscard]] bool alike(const std::string& name) const;
   [[nodiscard]] bool quiet() const { return durable_ == last_write_; }
 
@@ -118,6 +125,7 @@ private:
   std::string seed_digest_;
   bool outsider_ = false;
   bool may_found_;
+  std::uint64_t own_level_;
   cluster_id joins_;
   write_id last_write_;
   write_id durable_;

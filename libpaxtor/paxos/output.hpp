@@ -54,7 +54,11 @@ struct write_formation {
   /// L5: this store helped to found the cluster from empty stores. False in a store that joined
   /// later, was forced or restored, or was formed by a release that did not record it.
   bool founder = false;
-  void fields(auto& archive) { archive(cluster, voters, formed, legacy, unless_default{founder}); }
+  /// V1: a feature level that every founder applies. 0 if one of them did not tell its level.
+  std::uint64_t level = 0;
+  void fields(auto& archive) {
+    archive(cluster, voters, formed, legacy, unless_default{founder}, unless_default{level});
+  }
 };
 
 using write_op =

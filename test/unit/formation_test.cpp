@@ -1,7 +1,10 @@
 #include <doctest/doctest.h>
 
+#include <algorithm>
+#include <cstdint>
 #include <deque>
 
+#include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/paxos/formation.hpp"
 #include "test/unit/paxos_help.hpp"
 
@@ -74,6 +77,29 @@ TEST_CASE("initial voters that hear each other form one cluster") {
     CHECK(x.x.voters() == three());
     CHECK(x.store.formation->formed);
     CHECK(x.x.waiting_for().empty());
+  }
+}
+
+TEST_CASE("V1: formation keeps the lowest level of the founders, and tells it to new stores") {
+  for (const std::uint64_t of_c : {0, 7, 9}) {
+    auto all = fresh();
+    for (auto& one : all) {
+      const auto name = one.x.report().name;
+      one.x = formation{name, {"a", "b", "c"}, one.store, {}, true, name == "c" ? of_c : 8};
+    }
+    for (int i = 0; i < 3; ++i)
+      talk(all);
+    const auto lowest = std::min<std::uint64_t>(of_c, 8);
+    for (const auto& one : all)
+      CHECK(one.x.start_state({}).formation.value_or(write_formation{}).level == lowest);
+    recovered stored;
+    REQUIRE(decode(encode(all[0].store.formation), stored.formation));
+    stored.self = a;
+    voter restarted{"a", stored};
+    voter blank_again{"c", d};
+    tell(restarted, blank_again);
+    REQUIRE(blank_again.x.state() == phase::formed);
+    CHECK(blank_again.x.report().level == lowest);
   }
 }
 

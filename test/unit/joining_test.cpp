@@ -127,12 +127,17 @@ public:
   }
 
   template <class Order>
-  [[nodiscard]] bool has_ordered() const {
+  [[nodiscard]] const Order* ordered() const {
     for (const auto& effect : effects_)
       if (const auto* order = std::get_if<voter_order>(&effect);
           order != nullptr && std::holds_alternative<Order>(order->action))
-        return true;
-    return false;
+        return &std::get<Order>(order->action);
+    return nullptr;
+  }
+
+  template <class Order>
+  [[nodiscard]] bool has_ordered() const {
+    return ordered<Order>() != nullptr;
   }
 
   [[nodiscard]] const hello_frame& hello() const { return join_.self(); }
@@ -180,7 +185,9 @@ TEST_CASE("joining: a lone voter founds its cluster when it has listened long en
   node.wait(founding_guard::usual_wait - 1us);
   CHECK_FALSE(node.has_ordered<store_formation>());
   node.wait(1us);
-  CHECK(node.has_ordered<start_roles>());
+  REQUIRE(node.has_ordered<start_roles>());
+  const auto& formed = node.ordered<start_roles>()->state->formation;
+  CHECK(formed.value_or(paxos::write_formation{}).level == registry::newest_level);
   CHECK(node.hello().cluster == paxos::cluster_of({{{blank_id, "a"}}}));
 }
 

@@ -103,16 +103,37 @@ TEST_CASE("V1: the level is raised only when every voter applies it") {
 TEST_CASE("V1: a new cluster starts at the lowest level of its founders") {
   for (const auto lowest : {served, registry::newest_level}) {
     levels_of_voters leader{registry::newest_level, a};
-    founding rule{lease_options{.ttl = 7s}, time_point{}};
+    founding rule{lease_options{.ttl = 7s}, leader.now};
     rule.applied({0, cluster_phase::blank, index{1}});
     const auto next = [&] { return rule.next(leader.now, 1, first_epoch, leader.rule.levels()); };
     leader.hear(b, registry::newest_level);
     CHECK_FALSE(next());
-    CHECK(rule.take_notices().at(0).ends_with("start c"));
     leader.hear(c, lowest);
     const registry::command wanted = registry::set_level{lowest, first_epoch, false, 7000};
     CHECK(next().value_or(paxos::entry{}).data == encode(wanted));
   }
+}
+
+TEST_CASE("V1: a new cluster starts without a silent founder, at a level that it applies") {
+  const auto starts_at = [](std::uint64_t formed, std::uint64_t reported, std::uint64_t level) {
+    const lease_options leases{.ttl = 7s};
+    levels_of_voters leader{registry::newest_level, a};
+    leader.hear(b, reported);
+    founding rule{leases, leader.now, formed};
+    rule.applied({0, cluster_phase::blank, index{1}});
+    const auto end = leader.now + leases.expire_after();
+    CHECK_FALSE(rule.next(end, 1, first_epoch, leader.rule.levels()));
+    const auto entry = rule.next(end + 1us, 1, first_epoch, leader.rule.levels());
+    const registry::command wanted = registry::set_level{level, first_epoch, false, 7000};
+    return entry && entry->data == encode(wanted);
+  };
+  constexpr auto newest = registry::newest_level;
+  CHECK(starts_at(newest, newest, newest));
+  CHECK(starts_at(0, newest, served)); // The silent one told no level.
+  CHECK(starts_at(newest, served, served));
+
+  membership_world cluster{{}, nullptr, {c}};
+  CHECK(cluster.until([&] { return standing_of(cluster).phase == cluster_phase::serving; }));
 }
 
 TEST_CASE("V1: a voter's late request for the served level raises it no further") {

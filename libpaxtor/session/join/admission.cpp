@@ -5,6 +5,7 @@
 
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/codec.hpp"
+#include "libpaxtor/registry/level.hpp"
 
 namespace paxtor::session {
 
@@ -23,7 +24,7 @@ admission::admission(const std::string& name, voter_start start, bool may_found,
     : self_(start.state->self),
       initial_voters_(start.initial_names.size()),
       formation_(name, std::move(start.initial_names), *start.state, std::move(start.addresses),
-                 may_found),
+                 may_found, registry::newest_level),
       book_(start.openings.known),
       gate_(self_, opening_to_confirm(start), objection_wait),
       state_(std::move(start.state)),
@@ -138,7 +139,7 @@ void admission::start_if_allowed(time_point now) {
     return;
   started_ = true;
   auto state = std::exchange(state_, nullptr);
-  if (state->seed)
+  if (state->seed || !state->formation || !state->formation->formed)
     state = std::make_shared<const paxos::recovered>(formation_.start_state(*state));
   out_.emplace_back(voter_order{
     start_roles{formation_.cluster(), std::move(state), formation_.voters(), formation_.legacy()}});

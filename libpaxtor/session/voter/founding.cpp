@@ -13,8 +13,8 @@ namespace paxtor::session {
 
 using registry::cluster_phase;
 
-founding::founding(const lease_options& leases, time_point now)
-    : leases_(leases), options_(leases.founding), started_(now) {}
+founding::founding(const lease_options& leases, time_point now, std::uint64_t formed_level)
+    : leases_(leases), options_(leases.founding), started_(now), formed_level_(formed_level) {}
 
 void founding::applied(const registry::standing& standing) {
   if (standing.level != standing_.level || standing.phase != standing_.phase)
@@ -52,15 +52,12 @@ std::optional<paxos::entry> founding::next(time_point now, std::uint64_t unix_ms
 std::optional<paxos::entry> founding::set_level(time_point now, ballot epoch,
                                                 const voter_levels& voters) {
   const bool is_new = standing_.phase == cluster_phase::blank;
-  // All founders were up a moment ago. A voter of an old cluster may have been down for long.
-  if (is_new && !voters.unheard.empty()) {
-    if (now - started_ > leases_.expire_after())
-      notice("this new cluster has to hear from each of its voters once more: start "
-             + join_text(voters.unheard, ", "));
+  // A founder may run another build by now. If it stays silent, what it told at formation counts.
+  if (is_new && !voters.all_reported && now - started_ <= leases_.expire_after())
     return std::nullopt;
-  }
+  const auto lowest = voters.all_reported ? voters.lowest : std::min(voters.lowest, formed_level_);
   // Only an operator takes an old cluster beyond the level that the previous release applies.
-  const auto founders = canary("FOUNDED_ABOVE_A_VOTER") ? registry::newest_level : voters.lowest;
+  const auto founders = canary("FOUNDED_ABOVE_A_VOTER") ? registry::newest_level : lowest;
   const auto level = std::max(registry::oldest_served_level, is_new ? founders : 0);
   const bool legacy = standing_.phase == cluster_phase::legacy;
   if (legacy)

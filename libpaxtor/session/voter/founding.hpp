@@ -20,8 +20,7 @@ namespace paxtor::session {
 struct voter_levels {
   /// The lowest level that a voter has reported, the leader included.
   std::uint64_t lowest = registry::newest_level;
-  /// The names of the voters that have not reported yet.
-  std::vector<std::string> unheard{};
+  bool all_reported = true;
 };
 
 /// Decides which entries found a cluster or raise its old level, and when nodes may have sessions.
@@ -33,7 +32,8 @@ struct voter_levels {
 class founding {
 public:
   /// `now`: when this voter started. No earlier cluster at its address renews a lease after that.
-  founding(const lease_options& leases, time_point now);
+  /// `formed_level`: see paxos::write_formation::level.
+  founding(const lease_options& leases, time_point now, std::uint64_t formed_level = 0);
 
   /// Forgets what was proposed: it is decided in its epoch, or never.
   void leadership_changed() {
@@ -82,6 +82,7 @@ private:
   lease_options leases_;
   founding_options options_;
   time_point started_;
+  std::uint64_t formed_level_;
   registry::standing standing_;
   /// An entry is in flight. It changes the level or the phase, or else is the last one.
   bool proposed_ = false;

@@ -51,7 +51,7 @@ leader_side::leader_side(const paxos::recovered& state, const paxos::configurati
       proposer_(make_proposer(state, initial, times, bounds, random, now)),
       service_(state.self, leases),
       membership_(state.self, times),
-      founding_(leases, now),
+      founding_(leases, now, state.formation ? state.formation->level : 0),
       kept_(times.election_min) {
   service_.admit_sessions(founding_.admits_sessions());
 }

@@ -75,7 +75,7 @@ voter_levels membership::levels() const {
     if (const auto heard = known_.find(voter.id); heard != known_.end())
       result.lowest = std::min(result.lowest, heard->second.what.level);
     else
-      result.unheard.push_back(voter.name);
+      result.all_reported = false;
   }
   return result;
 }
