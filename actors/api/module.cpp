@@ -1,11 +1,10 @@
 #include "actors/api/module.hpp"
 
-#include <system_error>
+#include <stdexcept>
 
 #include <paxtor/error.hpp>
 
 #include "actors/config/option_table.hpp"
-#include "actors/node/self_drain.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "net/telemetry/log.hpp"
 
@@ -23,6 +22,11 @@ void module::stop() {
 }
 
 void module::stop_node() {
+  // First, because the last handlers of singletons may call `cluster::of`.
+  if (const auto leaver = current()) {
+    leaver->expect_exit();
+    leaver->leave();
+  }
   is_stopping_ = true;
   std::shared_ptr<node> last;
   std::unique_ptr<http::door> door;
@@ -56,14 +60,12 @@ std::shared_ptr<node> module::current() const {
   return current_.lock();
 }
 
-caf::error module::drain_on_sigterm(std::shared_ptr<node> joined, std::chrono::milliseconds grace) {
+caf::error module::watch_signals(std::shared_ptr<node> joined, bool insists) {
   try {
-    sigterm_ = std::make_unique<sigterm_watch>([joined = std::move(joined), grace] {
-      joined->expect_exit();
-      (void)drain_and_leave(*joined, grace);
-    });
+    sigterm_ = std::make_unique<sigterm_watch>(
+      insists, [joined = std::move(joined)](int number) { joined->leave_at_signal(number); });
     return {};
-  } catch (const std::system_error& ex) {
+  } catch (const std::runtime_error& ex) {
     return make_error(errc::cannot_open, std::string{"cannot wait for SIGTERM: "} + ex.what());
   }
 }
@@ -101,8 +103,9 @@ caf::expected<std::shared_ptr<node>> module::join(const plan& what) {
     if (http_)
       http_->belongs_to(started);
   });
-  if (const auto grace = what.options.drain_on_sigterm; made && grace.count() > 0) {
-    if (auto problem = drain_on_sigterm(*made, grace)) {
+  // The test kit's nodes are no processes, and a signal is meant for the test.
+  if (made && takes_signals_ && !what.simulated) {
+    if (auto problem = watch_signals(*made, what.options.drain_on_sigterm.count() > 0)) {
       (*made)->stop();
       made = std::move(problem);
     }

@@ -34,6 +34,10 @@ public:
   /// Null if paxtor::load was not called for this system's config.
   [[nodiscard]] static module* of(caf::actor_system& sys);
 
+  /// Nodes that join from now on install no signal handler: for code that runs inside a program of
+  /// another language, or that reads its signals itself.
+  void leave_signals_alone() { takes_signals_ = false; }
+
   /// ERRORS: as paxtor::join.
   [[nodiscard]] caf::expected<std::shared_ptr<node>> join(const plan& what);
 
@@ -42,11 +46,11 @@ public:
 
 private:
   /// ERRORS: cannot_open: no thread or descriptor is left.
-  [[nodiscard]] caf::error drain_on_sigterm(std::shared_ptr<node> joined,
-                                            std::chrono::milliseconds grace);
+  [[nodiscard]] caf::error watch_signals(std::shared_ptr<node> joined, bool insists);
 
   net::parking_unit unit_;
   std::atomic<bool> is_stopping_ = false;
+  std::atomic<bool> takes_signals_ = true;
   mutable std::mutex current_mutex_;
   std::weak_ptr<node> current_;
   /// Of that node. The I/O thread must never hold the last reference to a node.
@@ -56,7 +60,7 @@ private:
   std::shared_ptr<node> node_;
   /// Speaks of `node_` until the system ends, or the next one joins.
   std::unique_ptr<http::door> http_;
-  /// Null unless `node_` drains itself on SIGTERM.
+  /// Lets `node_` drain on SIGTERM and Ctrl-C.
   std::unique_ptr<sigterm_watch> sigterm_;
 };
 

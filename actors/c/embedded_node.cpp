@@ -13,6 +13,7 @@
 
 #include <caf/settings.hpp>
 
+#include "actors/api/module.hpp"
 #include "actors/c/failure.hpp"
 #include "actors/common/limits.hpp"
 #include "net/caf/remoting/modules.hpp"
@@ -84,6 +85,7 @@ void embedded_node::join(const char* const* options) {
   if (const auto problem = actors::check_program_limits(embedded_workers))
     throw failure{problem};
   system_ = std::make_unique<caf::actor_system>(config_);
+  actors::module::of(*system_)->leave_signals_alone();
   const auto joined = paxtor::join(*system_, config_);
   if (!joined)
     throw failure{joined.error()};

@@ -1,6 +1,7 @@
 #include "actors/node/node.hpp"
 
 #include <algorithm>
+#include <csignal>
 #include <random>
 #include <utility>
 
@@ -43,7 +44,9 @@ constexpr std::chrono::milliseconds end_timeout{2000};
 /// How long a node's leaving is waited for beside its ttl. A node that cannot reach a majority
 /// cannot close its session: it leaves without, and the others wait for the session to expire.
 constexpr std::chrono::milliseconds leave_patience{1000};
-/// How long a node that leaves without a grace period waits until its wires are empty.
+/// Docker kills a process 10 s after SIGTERM, and the node needs the rest to leave.
+constexpr std::chrono::milliseconds usual_grace_period{8000};
+/// How long `leave` waits until the node's wires are empty.
 constexpr std::chrono::seconds wires_patience{10};
 
 /// How long the end of a node waits for whoever reads its log.
@@ -594,11 +597,14 @@ void node::on_finish_clients(clients_hook hook) {
   finish_clients_ = std::move(hook);
 }
 
-void node::expect_leave() {
+std::chrono::steady_clock::time_point node::expect_leave() {
+  const auto now = std::chrono::steady_clock::now();
   // Without a lease it was not ready before either, as after a join that has failed.
   if (!is_stopping_ && lease().left_ns() > 0)
-    serves_until_ = std::chrono::steady_clock::now() + plan_.options.shutdown_delay;
+    serves_until_ = now + plan_.options.shutdown_delay;
   is_stopping_ = true;
+  // Only the HTTP server keeps a node for its `shutdown_delay`.
+  return plan_.http || plan_.health ? std::max(now, serves_until_.load()) : now;
 }
 
 std::chrono::steady_clock::time_point
@@ -616,11 +622,22 @@ node::finish_clients(std::chrono::steady_clock::time_point end) {
   return end;
 }
 
+std::chrono::milliseconds node::grace_period() const {
+  return std::max(usual_grace_period, plan_.options.drain_on_sigterm);
+}
+
 void node::leave() {
-  finish_clients(std::chrono::steady_clock::now() + usual_call_timeout);
-  if (!leaving())
-    deliver_last_messages(*this);
+  drain_without_waiting(*this, grace_period());
   leave_now(std::chrono::steady_clock::now() + wires_patience);
+}
+
+void node::leave_at_signal(int number) {
+  expect_exit();
+  if (const auto grace = plan_.options.drain_on_sigterm; number == SIGTERM && grace.count() > 0)
+    (void)drain_and_leave(*this, grace); // It logs what it loses.
+  else
+    leave_now(drain_without_waiting(*this, grace_period()));
+  hand_over();
 }
 
 void node::leave_now(std::chrono::steady_clock::time_point end) {

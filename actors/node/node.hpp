@@ -91,15 +91,19 @@ public:
   /// Waits for the rest of `shutdown_delay`, and until the HTTP server has answered its open calls.
   /// Only the first call does anything. Returns `end` plus that rest.
   std::chrono::steady_clock::time_point finish_clients(std::chrono::steady_clock::time_point end);
-  /// The node will leave soon, so it is not ready any more.
-  void expect_leave();
+  /// The node will leave soon, so it is not ready any more. Returns the end of `shutdown_delay`, or
+  /// the present time if that is later.
+  std::chrono::steady_clock::time_point expect_leave();
   /// The process, or its actor system, ends once the node has left.
   void expect_exit() { exits_ = true; }
+  [[nodiscard]] bool exits() const { return exits_; }
   [[nodiscard]] bool is_stopping() const { return is_stopping_; }
 
-  /// Safe to call by several threads, and twice.
+  /// See cluster::leave. Safe to call by several threads, and twice.
   void leave();
-  /// The same, without waiting for the last messages of this node's handles.
+  /// Drains and leaves, because this signal will end the process. REQUIRES: `stop` does not run.
+  void leave_at_signal(int number);
+  /// Leaves without a drain: it kills the singletons, and drops what waits in its handles.
   /// It waits until its peers have what is on its wires, up to `end` but at least for a second.
   void leave_now(std::chrono::steady_clock::time_point end = {});
   /// Whether it has left without knowing that its peers have all its messages.
@@ -156,6 +160,7 @@ private:
   /// F4: if the cluster has heard of every end, nobody needs to prove any.
   void send_proofs_away();
   void send_queued_messages(std::chrono::steady_clock::time_point end);
+  [[nodiscard]] std::chrono::milliseconds grace_period() const;
   /// L7: if this node's voter leads, waits until a follower has taken over.
   void hand_over();
   /// Sends each its order to end and waits for it.

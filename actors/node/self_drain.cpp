@@ -1,6 +1,7 @@
 #include "actors/node/self_drain.hpp"
 
 #include <algorithm>
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
@@ -8,13 +9,18 @@
 #include <utility>
 #include <vector>
 
+#include <caf/actor_cast.hpp>
+#include <caf/after.hpp>
 #include <caf/scoped_actor.hpp>
+#include <caf/send.hpp>
 
 #include <paxtor/error.hpp>
 
 #include "actors/client/call.hpp"
+#include "actors/durable/json_request.hpp"
 #include "actors/node/held_locks.hpp"
 #include "actors/node/late_overflow.hpp"
+#include "actors/node/locked_work.hpp"
 #include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "net/caf/remoting/remote_requests.hpp"
@@ -29,9 +35,12 @@ namespace {
 constexpr std::chrono::milliseconds self_drain_interval{100};
 /// A request that takes longer is made again, after a look at the lease.
 constexpr std::chrono::milliseconds self_drain_patience{500};
-/// A look at the handles is local.
-constexpr std::chrono::milliseconds flush_interval{5};
-/// How long a node that leaves without a drain waits for its last messages.
+/// How long a host that has no instance left waits until the next ones run, unless it was asked to
+/// wait for a successor. A successor may be stopping too.
+constexpr std::chrono::seconds successor_start_patience{1};
+/// The longest pause between two looks at the handles, which are local.
+constexpr std::chrono::microseconds flush_interval{5000};
+/// How long a node that waits for no successor waits for its last messages.
 constexpr std::chrono::seconds last_messages_patience{3};
 /// A longer grace period would overflow the clock.
 constexpr std::chrono::milliseconds longest_grace = std::chrono::hours{24 * 365};
@@ -61,33 +70,72 @@ caf::error grace_is_over(const std::optional<drain_report>& last, std::chrono::m
   return make_error(errc::timed_out, std::move(text));
 }
 
-caf::error drain_node(node& leaver, std::chrono::milliseconds grace) {
+std::chrono::milliseconds time_left_until(std::chrono::steady_clock::time_point end) {
+  return std::max(
+    std::chrono::ceil<std::chrono::milliseconds>(end - std::chrono::steady_clock::now()),
+    std::chrono::milliseconds{0});
+}
+
+void announce_leave(const node& leaver, std::chrono::milliseconds grace, bool waits_for_successor) {
+  if (const auto host = leaver.host())
+    caf::anon_send(host, leaving_atom::value, std::int64_t{grace.count()}, waits_for_successor);
+}
+
+/// True as soon as no instance runs on this node. False: some still do after `timeout`.
+bool await_empty_host(const node& leaver, std::chrono::milliseconds timeout) {
+  const auto host = leaver.host();
+  if (!host)
+    return true;
+  bool is_empty = false;
+  const caf::scoped_actor self{host->home_system(), true};
+  self->request(host, std::max(timeout, std::chrono::milliseconds{1}), leaving_atom::value)
+    .receive([&is_empty](leaving_atom, std::uint64_t) { is_empty = true; },
+             [](const caf::error&) {});
+  return is_empty;
+}
+
+/// Waits until each instance has handled what is in its mailbox now, or until `end`.
+void await_backlogs(const node& leaver, std::chrono::steady_clock::time_point end) {
+  const auto host = leaver.host();
+  if (!host)
+    return;
+  const caf::scoped_actor self{host->home_system(), true};
+  caf::anon_send(host, leaving_atom::value, caf::actor_cast<caf::actor>(self));
+  self->receive([](leaving_atom) {}, caf::after(time_left_until(end)) >> [] {});
+}
+
+/// Moves the node's singletons until `end`. Unless it `waits_for_successor`, it ends those that the
+/// cluster does not move, and the cluster starts them again when the node has left.
+caf::error drain_node(node& leaver, std::chrono::steady_clock::time_point end,
+                      std::chrono::milliseconds grace, bool waits_for_successor) {
   using clock = std::chrono::steady_clock;
-  const auto end = clock::now() + grace;
-  const auto time_left = [end] {
-    return std::chrono::ceil<std::chrono::milliseconds>(end - clock::now());
-  };
   std::optional<drain_report> last;
-  auto locks = leaver.hosts_singletons()
+  auto locks = leaver.hosts_singletons() && waits_for_successor
                  ? held_locks(leaver, leaver.name(), std::min(grace / 20, self_drain_patience))
                  : "";
+  bool ends_all = false;
+  auto awaits_starts_until = clock::time_point::max();
+  auto pause = std::chrono::milliseconds{1};
   while (true) {
     const auto agent = leaver.agent();
     if (!agent)
       return make_error(errc::not_joined, "this node has left the cluster");
     if (!leaver.hosts_singletons())
       return {};
-    if (!leaver.status().lease.valid)
+    if (!leaver.lease().valid())
       return make_error(errc::ownership_lost, "the node has no lease, so its singletons were "
                                               "stopped and could not be handed over");
-    if (time_left().count() <= 0)
-      return grace_is_over(last, grace);
+    if (clock::now() >= end)
+      return ends_all ? make_error(errc::timed_out,
+                                   "singletons have not ended within " + duration_text(grace))
+                      : grace_is_over(last, grace);
     caf::scoped_actor self{agent->home_system(), true};
     const auto patience =
-      std::clamp(time_left(), std::chrono::milliseconds{1}, self_drain_patience);
+      std::clamp(time_left_until(end), std::chrono::milliseconds{1}, self_drain_patience);
     // An earlier drain of this node may have halted. This one begins anew, once.
-    if (auto report = ask_to_drain(self, agent, leaver.name(), !last, patience))
-      last = std::move(report);
+    const auto report = ask_to_drain(self, agent, leaver.name(), !last, patience);
+    if (report)
+      last = report;
     if (last && last->singletons > 0 && !locks.empty())
       net::logger{leaver.name()}.warn(
         "locks do not move: a singleton's locks end when it moves, and the others when this node "
@@ -95,7 +143,19 @@ caf::error drain_node(node& leaver, std::chrono::milliseconds grace) {
         {{"keys", std::exchange(locks, {})}});
     if (last && last->drained && last->singletons == 0)
       return {};
-    std::this_thread::sleep_for(std::min(time_left(), self_drain_interval));
+    // Voters that do not answer may have stopped too, and the instances must end within the lease.
+    if (!waits_for_successor && !ends_all
+        && (!report || report->staying > 0 || clock::now() >= awaits_starts_until)) {
+      ends_all = true;
+      announce_leave(leaver, time_left_until(end), false);
+    }
+    if (!await_empty_host(leaver, std::min(time_left_until(end), self_drain_interval)))
+      continue;
+    if (ends_all)
+      return {};
+    awaits_starts_until = std::min(awaits_starts_until, clock::now() + successor_start_patience);
+    std::this_thread::sleep_for(std::min(time_left_until(end), pause));
+    pause = std::min(pause * 2, self_drain_interval);
   }
 }
 
@@ -104,7 +164,7 @@ caf::error drain_node(node& leaver, std::chrono::milliseconds grace) {
 caf::error flush_handles(node& leaver, std::chrono::steady_clock::time_point end,
                          bool (*holds_messages)(const proxy_state&)) {
   const auto wait_while = [&leaver, end](const auto& pending) -> caf::error {
-    for (; pending(); std::this_thread::sleep_for(flush_interval)) {
+    for (auto pause = flush_interval / 64; pending(); pause = std::min(pause * 2, flush_interval)) {
       if (!leaver.lease().valid())
         return make_error(
           errc::ownership_lost,
@@ -113,6 +173,7 @@ caf::error flush_handles(node& leaver, std::chrono::steady_clock::time_point end
         return make_error(errc::timed_out,
                           "messages of this node have not reached their singletons within the "
                           "grace period; paxtor names shows which ones do not run");
+      std::this_thread::sleep_for(pause);
     }
     return {};
   };
@@ -139,13 +200,48 @@ caf::error flush_handles(node& leaver, std::chrono::steady_clock::time_point end
   });
 }
 
+/// It does not wait for requests, because their senders hear of a failure. False: some are left.
+bool deliver_plain_messages(node& leaver, std::chrono::steady_clock::time_point end) {
+  return !flush_handles(leaver, end, [](const auto& proxy) { return proxy.has_plain_messages(); });
+}
+
 } // namespace
 
-void deliver_last_messages(node& leaver) {
-  const auto end = std::chrono::steady_clock::now() + last_messages_patience;
-  if (flush_handles(leaver, end, [](const auto& proxy) { return proxy.has_plain_messages(); }))
-    net::logger{leaver.name()}.warn("leaving before singletons have taken this node's last "
-                                    "messages: to be sure of a message, send it as a request");
+std::chrono::steady_clock::time_point drain_without_waiting(node& leaver,
+                                                            std::chrono::milliseconds grace) {
+  using clock = std::chrono::steady_clock;
+  const net::logger log{leaver.name()};
+  const auto end = leaver.expect_leave() + grace;
+  begin_locked_stop(leaver, end);
+  const bool drains = leaver.hosts_singletons() && leaver.lease().valid();
+  // From now on, the host hands over by itself before the lease expires.
+  if (drains)
+    announce_leave(leaver, longest_grace, true);
+  leaver.finish_clients(clock::now() + (drains ? grace / 2 : usual_call_timeout));
+  if (leaver.leaving())
+    return end;
+  auto messages_end = clock::time_point::max();
+  if (drains) {
+    // This work may call the node's singletons or start new ones, which a drained last host
+    // could not serve. So it comes first, but leaves half of the time for their exit messages.
+    await_running_functions(leaver);
+    const auto backlogs_end = std::min(clock::now() + last_messages_patience, end - grace / 2);
+    const bool has_delivered = deliver_plain_messages(leaver, backlogs_end);
+    await_backlogs(leaver, backlogs_end);
+    announce_leave(leaver, time_left_until(end), true);
+    if (const auto problem = drain_node(leaver, end, grace, false);
+        problem && code_of(problem) != errc::not_joined)
+      log.warn("leaving without a complete drain", {{"why", describe(problem)}});
+    messages_end = has_delivered ? end : std::min(end, clock::now() + last_messages_patience / 3);
+  }
+  if (const auto cut_short = finish_locked_work(leaver, end, leaver.exits()))
+    log.warn("leaving without a complete drain", {{"why", describe(cut_short)}});
+  if (!leaver.leaving()
+      && !deliver_plain_messages(leaver,
+                                 std::min(messages_end, clock::now() + last_messages_patience)))
+    log.warn("leaving before singletons have taken this node's last messages: to be sure of a "
+             "message, send it as a request");
+  return end;
 }
 
 caf::error drain_and_leave(node& leaver, std::chrono::milliseconds grace) {
@@ -153,11 +249,14 @@ caf::error drain_and_leave(node& leaver, std::chrono::milliseconds grace) {
   grace = std::clamp(grace, std::chrono::milliseconds{0}, longest_grace);
   log.info("draining the node before it leaves", {{"grace_ms", grace.count()}});
   const auto end = std::chrono::steady_clock::now() + grace;
+  begin_locked_stop(leaver, end);
   leaver.expect_leave();
   const auto losses_before = leaver.hand_overs_with_loss();
-  if (const auto host = leaver.host())
-    caf::anon_send(host, leaving_atom::value, std::int64_t{grace.count()});
-  auto problem = drain_node(leaver, grace);
+  announce_leave(leaver, grace, true);
+  auto problem = drain_node(leaver, end, grace, true);
+  if (const auto cut_short = finish_locked_work(leaver, end, leaver.exits()))
+    problem = problem ? make_error(code_of(problem), describe(problem) + "; " + describe(cut_short))
+                      : cut_short;
   if (!problem && !canary("DRAIN_IGNORES_HANDLES"))
     problem = flush_handles(leaver, end, [](const auto& proxy) { return proxy.waiting() > 0; });
   if (const auto losses = leaver.hand_overs_with_loss() - losses_before; !problem && losses > 0)

@@ -106,7 +106,7 @@ TEST_CASE_FIXTURE(stage, "adopt: children are killed while their parent is busy,
   const gate busy_child;
   busy_root.hold(root);
   busy_child.hold(slow);
-  host.api.leave();
+  leave_abruptly(host.api);
   CHECK(eventually([&] { return has_ended(child); }));
   busy_root.open();
   auto again = cluster.client_options("host");

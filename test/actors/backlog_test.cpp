@@ -58,7 +58,7 @@ TEST_CASE("a kill overtakes the long mailbox of a lock owner and of a singleton"
   caf::anon_send(singleton, hang_atom::value);
   REQUIRE(eventually([] { return busy_actors == 2; }));
   // It kills them as the loss of the lease does.
-  host.api.leave();
+  leave_abruptly(host.api);
   CHECK(eventually([] { return busy_actors == 0; }));
   CHECK(handled < backlog);
 }

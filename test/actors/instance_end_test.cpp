@@ -334,7 +334,7 @@ TEST_CASE_FIXTURE(stage, "instance end: the stream of a linked child fails, behi
   const gate busy;
   busy.hold(child);
   tell(child, job, 20);
-  host.api.leave();
+  leave_abruptly(host.api);
   busy.open();
   CHECK(eventually([&] { return state != stream_state::open; }));
   CHECK(state.load() == stream_state::failed);
@@ -364,7 +364,7 @@ TEST_CASE("instance end: an open stream is work, and fails if the instance must 
       opening.open();
       s.let_time_pass();
       CHECK(context.reason() == paxtor::stop_reason::none);
-      is_killed ? s.host.api.leave() : s.drain();
+      is_killed ? leave_abruptly(s.host.api) : s.drain();
       CHECK(eventually([&] { return state != stream_state::open && has_ended(instance); }));
       CHECK(state.load() == stream_state::failed);
       caf::anon_send_exit(peer, caf::exit_reason::kill);
@@ -385,7 +385,7 @@ TEST_CASE_FIXTURE(stage,
   REQUIRE(eventually([this] { return jobs == 1; }));
   REQUIRE(ask(instance).ok());
   CHECK(state.load() == stream_state::open);
-  host.api.leave();
+  leave_abruptly(host.api);
   CHECK(eventually([&] { return has_ended(instance); }));
   caf::anon_send_exit(source, caf::exit_reason::kill);
 }

@@ -412,6 +412,10 @@ TEST_CASE("lifecycle: an instance knows its token, its lease, and why it ends") 
   }
   SUBCASE("its host leaves") {
     f.host.api.leave();
+    expected = stop_reason::drain;
+  }
+  SUBCASE("its host has no time left") {
+    leave_abruptly(f.host.api);
     expected = stop_reason::leave;
   }
   REQUIRE(seen.wait_for_ends(1));

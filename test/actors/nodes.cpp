@@ -8,6 +8,9 @@
 
 #include <paxtor/message_type.hpp>
 
+#include "actors/client/call.hpp"
+#include "actors/node/node.hpp"
+
 PAXTOR_MESSAGE_TYPE(std::shared_ptr<const paxtor::keys>)
 PAXTOR_MESSAGE_TYPE(paxtor::lock_options)
 
@@ -74,10 +77,15 @@ node& nodes::add(const paxtor::node_options& options, bool hosts) {
   return *all_.back();
 }
 
+void leave_abruptly(const paxtor::cluster& api) {
+  if (const auto& leaver = paxtor::detail::call_sender::node_of(api))
+    leaver->leave_now();
+}
+
 nodes::~nodes() {
   std::vector<std::thread> leaving;
   for (auto& one : all_)
-    leaving.emplace_back([&one] { one->api.leave(); });
+    leaving.emplace_back([&one] { leave_abruptly(one->api); });
   for (auto& one : leaving)
     one.join();
   // By the thread that made them: a CAF system waits for the logger that its maker's thread holds.

@@ -121,6 +121,9 @@ struct node {
   paxtor::cluster api;
 };
 
+/// Leaves without a drain: it kills the node's singletons and lock owners at once.
+void leave_abruptly(const paxtor::cluster& api);
+
 using paxtor::tools::free_ports;
 
 /// As many voters as ports, named a, b, c...; then any number of client nodes.

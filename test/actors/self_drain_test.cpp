@@ -1,4 +1,4 @@
-// cluster::drain_and_leave, and the signal handler of node_options::drain_on_sigterm.
+// The drain of a node that stops, and the signal handler that begins it.
 
 #include <atomic>
 #include <csignal>
@@ -7,8 +7,10 @@
 #include <string>
 #include <utility>
 
+#include <sys/wait.h>
 #include <unistd.h>
 
+#include "actors/node/sigterm_watch.hpp"
 #include "test/actors/logged_by.hpp"
 #include "test/actors/nodes.hpp"
 
@@ -76,11 +78,58 @@ void let_sink_start() {
   sink_may_start.notify_all();
 }
 
+std::atomic<int> relayed_sum{0};
+std::atomic<int> relay_exits{0};
+
+/// Passes each increment slowly to the next of its kind, down to depth 0, which adds it up.
+caf::behavior slow_relay(caf::event_based_actor* self, int depth) {
+  self->set_exit_handler([self](caf::exit_msg& message) {
+    relay_exits += paxtor::cluster::of(self->system()) ? 1 : 0;
+    self->quit(message.reason);
+  });
+  return {[self, depth](inc_atom, int by) {
+            if (depth == 0) {
+              relayed_sum += by;
+              return;
+            }
+            std::this_thread::sleep_for(5ms);
+            const auto api = paxtor::cluster::of(self->system());
+            caf::anon_send(api.name(depth - 1, "slow-relay", caf::make_message(depth - 1)),
+                           inc_atom::value, by);
+          },
+          [](caf::get_atom) { return 0; }};
+}
+
+/// Gives `number` an action while it lives.
+class scoped_action {
+public:
+  scoped_action(int number, void (*handler)(int))
+      : number_(number), before_(std::signal(number, handler)) {}
+  ~scoped_action() { (void)std::signal(number_, before_); }
+  scoped_action(const scoped_action&) = delete;
+  scoped_action& operator=(const scoped_action&) = delete;
+  scoped_action(scoped_action&&) = delete;
+  scoped_action& operator=(scoped_action&&) = delete;
+
+private:
+  int number_;
+  void (*before_)(int);
+};
+
+std::atomic<void (*)(int)> replaced_handler{nullptr};
+
+void chaining_handler(int number) {
+  replaced_handler.load()(number);
+  ++own_handler_calls;
+}
+
 const auto moody_added = [] {
   more_types().push_back(
     [](caf::actor_system_config& cfg) { paxtor::add_actor_type<slow_sink>(cfg, "slow-sink"); });
   more_types().push_back(
     [](caf::actor_system_config& cfg) { paxtor::add_actor_type<moody>(cfg, "moody"); });
+  more_types().push_back(
+    [](caf::actor_system_config& cfg) { paxtor::add_actor_type(cfg, "slow-relay", slow_relay); });
   return true;
 }();
 
@@ -170,23 +219,108 @@ TEST_CASE("drain_and_leave: a node whose singletons move names its first locks")
   CHECK(log.find(R"(\"i\", \"j\", and more")") != std::string::npos);
 }
 
-TEST_CASE("drain_and_leave: it warns of a with_lock function that it cuts short") {
+TEST_CASE("stop: the last host's instances handle their mailboxes, and get their exit messages") {
   nodes cluster{1, 30s};
-  for (const bool is_cut : {true, false}) {
-    auto& worker = add_to_pool(cluster, is_cut ? "busy" : "done");
-    const owner ordinary{worker, "a-lock"};
-    const caf::scoped_actor self{*worker.sys};
-    std::atomic<bool> runs = false;
-    auto call = worker.api.with_lock(self, "the-job", [&](const paxtor::grant& held) {
-      for (runs = true; is_cut && held.valid();)
-        std::this_thread::sleep_for(1ms);
-      return 0;
-    });
-    REQUIRE((is_cut ? eventually([&] { return runs.load(); }) : answer_of<int>(call).ok()));
-    const auto log = logged_by([&] { (void)worker.api.drain_and_leave(patience); });
-    CHECK((log.find("with_lock function") != std::string::npos) == is_cut);
-    CHECK((log.find("the-job") != std::string::npos) == is_cut);
+  leave_abruptly(cluster[0].api); // Its voter runs on, and it hosts nothing.
+  auto& host = cluster.add("host");
+  auto& caller = cluster.add("caller", false);
+  relayed_sum = relay_exits = 0;
+  const caf::scoped_actor self{*caller.sys};
+  const auto relay = [&caller](int depth) {
+    return caller.api.name(depth, "slow-relay", caf::make_message(depth));
+  };
+  for (const int depth : {0, 1})
+    REQUIRE(wait<int>(self->request(relay(depth), patience, caf::get_atom_v)).ok());
+  for (int i = 0; i < 20; ++i)
+    self->send(relay(1), inc_atom::value, 1);
+  // It takes the same connection, so the others are in the mailbox when it is answered.
+  REQUIRE(wait<int>(self->request(relay(0), patience, caf::get_atom_v)).ok());
+  SUBCASE("leave") {
+    host.api.leave();
   }
+  SUBCASE("the end of the actor system") {
+    host.stop();
+  }
+  SUBCASE("the voter has stopped") {
+    REQUIRE(eventually([] { return relayed_sum > 0; }));
+    cluster[0].stop();
+    host.api.leave();
+  }
+  CHECK(relayed_sum == 20);
+  CHECK(relay_exits == 2);
+}
+
+TEST_CASE("stop: a successor takes over, and no request fails") {
+  nodes cluster{1};
+  auto& x = add_to_pool(cluster, "x");
+  const auto counter = pooled(cluster[0]);
+  const caf::scoped_actor self{*cluster[0].sys};
+  hangs_begun = 0;
+  auto slow = self->request(counter, patience, hang_atom::value, 200);
+  REQUIRE(eventually([] { return hangs_begun > 0; }));
+  add_to_pool(cluster, "y");
+  const auto left = std::async(std::launch::async, [&x] { x.api.leave(); });
+  // NOLINTNEXTLINE(performance-move-const-arg): CAF 1.x cannot copy the handle
+  CHECK(wait<int>(std::move(slow)).ok());
+  while (left.wait_for(0s) != std::future_status::ready)
+    REQUIRE(wait<int>(self->request(counter, patience, inc_atom::value, 1)).ok());
+  CHECK(wait<int>(self->request(counter, patience, inc_atom::value, 1)).ok());
+}
+
+TEST_CASE("signals: a node takes one that has its default action, and gives it back") {
+  const scoped_action usual{SIGTERM, SIG_DFL};
+  {
+    const nodes cluster{1};
+    CHECK((sigterm_handler() != SIG_DFL));
+    // A forked child has no node. Its parent must not hear of its signal.
+    const auto child = fork();
+    if (child == 0)
+      _exit(raise(SIGTERM));
+    int status = 0;
+    REQUIRE(waitpid(child, &status, 0) == child);
+    CHECK((WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM));
+  }
+  CHECK((sigterm_handler() == SIG_DFL));
+}
+
+TEST_CASE("signals: the program's own handling stays its own") {
+  own_handler_calls = 0;
+  std::atomic<int> stops = 0;
+  const auto count_stop = [&stops](int) { ++stops; };
+  SUBCASE("it ignores the signal, or has a handler") {
+    for (const auto handler : {SIG_IGN, own_handler}) {
+      const scoped_action own{SIGTERM, handler};
+      const paxtor::actors::sigterm_watch watch{false, count_stop};
+      CHECK((sigterm_handler() == handler));
+      REQUIRE(raise(SIGTERM) == 0);
+    }
+  }
+  SUBCASE("it installs a handler later, which calls the one before") {
+    const scoped_action usual{SIGTERM, SIG_DFL};
+    {
+      const paxtor::actors::sigterm_watch watch{false, count_stop};
+      replaced_handler = std::signal(SIGTERM, chaining_handler);
+      REQUIRE(raise(SIGTERM) == 0);
+    }
+    CHECK((sigterm_handler() == chaining_handler));
+  }
+  CHECK(own_handler_calls == 1);
+  CHECK(stops == 0);
+}
+
+TEST_CASE("signals: the watch's thread takes none from a program that waits with sigwait") {
+  const scoped_action own{SIGTERM, own_handler};
+  own_handler_calls = 0;
+  sigset_t blocked;
+  sigemptyset(&blocked);
+  {
+    const paxtor::actors::sigterm_watch watch{
+      true, [&blocked](int) { pthread_sigmask(SIG_BLOCK, nullptr, &blocked); }};
+    REQUIRE(raise(SIGTERM) == 0);
+  }
+  CHECK(eventually([] { return own_handler_calls == 1; }));
+  CHECK(sigismember(&blocked, SIGTERM) == 1);
+  CHECK(sigismember(&blocked, SIGINT) == 1);
 }
 
 TEST_CASE("serve: it returns when the node has left, and not before") {
@@ -213,7 +347,8 @@ TEST_CASE("serve: it outlasts the lease") {
   api.leave();
 }
 
-TEST_CASE("drain_on_sigterm: only the option changes the action of SIGTERM, and not for good") {
+TEST_CASE("drain_on_sigterm: only the option replaces a handler of the program, and not for good") {
+  const scoped_action own{SIGTERM, own_handler};
   const auto before = sigterm_handler();
   nodes cluster{1};
   CHECK((sigterm_handler() == before));

@@ -84,7 +84,7 @@ TEST_CASE_FIXTURE(stage,
   blocker.end();
   CHECK(eventually([&] { return stalled().empty() && jobs == 4; }));
   CHECK(why("hung").empty());
-  host.api.leave(); // The backlog refers to variables of this test.
+  leave_abruptly(host.api); // The backlog refers to variables of this test.
 }
 
 TEST_CASE_FIXTURE(stage, "stall: the handlers that block all threads come before their victims") {

@@ -7,6 +7,7 @@
 #include <malloc.h>
 #include <pthread.h>
 
+#include "actors/api/module.hpp"
 #include "actors/common/limits.hpp"
 #include "actors/guardian/guardian_program.hpp"
 #include "net/caf/remoting/modules.hpp"
@@ -83,13 +84,16 @@ void rest_when_idle(caf::actor_system_config& config) {
 }
 
 std::unique_ptr<client> client::join(const node_options& options, caf::error& problem,
-                                     const std::function<void(caf::actor_system_config&)>& more) {
+                                     const std::function<void(caf::actor_system_config&)>& more,
+                                     signals_go_to taker) {
   std::unique_ptr<client> result{new client{options}};
   result->config_ = std::make_unique<caf::actor_system_config>();
   paxtor::load(*result->config_, options);
   if (more)
     more(*result->config_);
   result->system_ = std::make_unique<caf::actor_system>(*result->config_);
+  if (taker == signals_go_to::command)
+    actors::module::of(*result->system_)->leave_signals_alone();
   auto api = paxtor::join(*result->system_, options);
   if (!api) {
     problem = api.error();

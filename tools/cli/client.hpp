@@ -31,6 +31,9 @@ void check_may_start_enough(stay kind = stay::command);
 /// 10 ms: four of them take 1 % of a core.
 void rest_when_idle(caf::actor_system_config& config);
 
+/// Who handles SIGTERM and SIGINT: the command, or the library as in a user's program.
+enum class signals_go_to : std::uint8_t { command, library };
+
 /// An actor system that has joined. Leaves in good order at its end.
 class client {
 public:
@@ -38,7 +41,8 @@ public:
   /// Its config has only what `paxtor::load` sets. `more` may add to it, such as actor types.
   [[nodiscard]] static std::unique_ptr<client>
   join(const node_options& options, caf::error& problem,
-       const std::function<void(caf::actor_system_config&)>& more = {});
+       const std::function<void(caf::actor_system_config&)>& more = {},
+       signals_go_to taker = signals_go_to::command);
 
   /// The same for a command, which needs few threads. It also leaves if a signal ends the process.
   [[nodiscard]] static std::unique_ptr<client> join_briefly(const node_options& options,

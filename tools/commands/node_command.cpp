@@ -145,8 +145,6 @@ int run_node(const settings& given, type_adder add_types, bool tied_to_parent) {
   const auto own = voter_address(options, options.name);
   if (options.listen.empty())
     options.listen = own;
-  // This program reads its signals itself.
-  const auto grace = std::exchange(options.drain_on_sigterm, {});
   actors::raise_descriptors();
   check_may_start_enough(stay::node);
   // Process 1 starts no guardian, so it has no child of its own.
@@ -209,7 +207,7 @@ int run_node(const settings& given, type_adder add_types, bool tied_to_parent) {
   service.stopping();
   detail::call_sender::node_of(node->api())->expect_exit();
   // The log says why if the drain is not complete.
-  if (last_signal == SIGTERM && grace.count() > 0)
+  if (const auto grace = options.drain_on_sigterm; last_signal == SIGTERM && grace.count() > 0)
     (void)cluster{node->api()}.drain_and_leave(grace);
   node.reset();
   return status;

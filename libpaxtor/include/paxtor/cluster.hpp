@@ -345,15 +345,16 @@ public:
   PAXTOR_JSON_ABI
   [[nodiscard]] nlohmann::json counters() const;
 
-  /// Blocks until this node has left, by `drain_on_sigterm` or by a call on another thread. A
-  /// singleton keeps no program alive, so a host ends its `main` with this. Signals keep their
-  /// actions. Do not call it from an actor.
+  /// Blocks until this node has left, at a signal or by a call on another thread. A singleton
+  /// keeps no program alive, so a host ends its `main` with this. Do not call it from an actor.
   void serve() const;
 
-  /// Leaves in good order: waits up to 3 s for plain messages that this node has sent to
-  /// singletons, stops what it owns, and closes its session within about a second. Then it waits
-  /// up to 10 s until other nodes have read its queued messages and replies. Also done when
-  /// the actor system ends. Further requests fail with not_joined.
+  /// Leaves in good order. For up to 8 s, `with_lock` functions may finish, and singletons handle
+  /// their mailboxes and get their exit messages, whether another host can take them or not. It
+  /// waits up to 3 s for plain messages that this node has sent to singletons, stops what it owns,
+  /// and closes its session within about a second. Then it waits up to 10 s until other nodes have
+  /// read its queued messages and replies. Also done when the actor system ends, and before
+  /// SIGTERM or Ctrl-C ends the process. Further requests fail with not_joined.
   void leave() const;
 
   /// Moves this node's singletons to other nodes when their work is done (see `admin::drain`),

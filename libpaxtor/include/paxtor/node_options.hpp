@@ -111,18 +111,18 @@ struct node_options {
   /// in microseconds, so it needs a floor only if a clock is or was wrong, or its predecessor had
   /// one. Give it to all voters.
   std::uint64_t token_floor = 0;
-  /// Above zero: the grace period after SIGTERM. The node then calls `cluster::drain_and_leave`
-  /// with it, and the signal takes its usual course: it ends the process, or runs the handler that
-  /// the program had installed before `join`. A second SIGTERM ends the process at once. With zero,
-  /// Paxtor does not handle SIGTERM.
+  /// With zero, SIGTERM and Ctrl-C call `cluster::leave` before they end the process, unless the
+  /// program handles them itself. Above zero, SIGTERM calls `cluster::drain_and_leave` with this
+  /// grace period, so the node waits for a successor; a handler that the program had installed
+  /// before `join` runs afterwards. Above 8 s, it is also the grace period of `leave`.
   std::chrono::milliseconds drain_on_sigterm{0};
   /// More names that the HTTP server accepts in the Host header, such as a proxy's public name.
   /// DNS names or IP addresses, without a port.
   std::vector<std::string> http_hosts{};
-  /// How much may wait in one handle while its singleton starts, moves or backs off. A message
-  /// counts as its serialized size plus 256 bytes. Beyond it, requests fail with errc::overloaded,
-  /// and other messages are dropped. If you change it, a mailbox on this node takes 4 times as much
-  /// of requests and 64 times as much of other messages: at most if it is lower, else at least.
+  /// By default, only memory bounds what waits for a singleton. If you change this, a handle takes
+  /// so much, and a mailbox on this node 4 times as much of requests and 64 times as much of other
+  /// messages: at most if it is lower, else at least. A message counts as its serialized size plus
+  /// 256 bytes. A full queue fails requests with errc::overloaded, and drops other messages.
   std::string handle_buffer = "16MiB";
   /// How long a singleton of this node may take to end for a move or a passivation. Its host waits
   /// at most half of that for open requests, then sends an exit message, and kills it at the end.

@@ -132,7 +132,7 @@ public:
   void crash();
 
   /// Leaves the cluster in good order, as at the end of a program, and kills the adopted actors.
-  /// Singletons are not handed over: `drain` first. Throws as `crash`.
+  /// Singletons get their exit messages first. Throws as `crash`.
   void stop();
 
   /// Moves all singletons to other nodes, as `paxtor drain` does, and waits until none is left. The

@@ -190,11 +190,12 @@ int run_demo_node(const settings& given, const demo_node_extension& extension) {
   check_may_start_enough(stay::node);
   const auto start = clock::now();
   caf::error problem;
-  const auto node = client::join(options, problem, [&](auto& config) {
+  const auto add_all_types = [&](auto& config) {
     if (extension.add_types)
       extension.add_types(config, options.name);
     add_durable_counter(config, "durable-counter", options.name, count_as_running);
-  });
+  };
+  const auto node = client::join(options, problem, add_all_types, signals_go_to::library);
   if (!node) {
     say({{"ready", false}, {"error", describe(problem)}});
     return exit_unavailable;

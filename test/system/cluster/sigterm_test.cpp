@@ -1,5 +1,5 @@
-// The option drain_on_sigterm. `paxtor-bench node` reads signals as `paxtor node` does, and hosts
-// singletons. `paxtor-bench demo-node` handles no signal, as a user's program.
+// Stops by a signal. `paxtor-bench node` reads signals as `paxtor node` does, and hosts singletons.
+// `paxtor-bench demo-node` handles no signal, as a user's program.
 
 #include <array>
 #include <csignal>
@@ -37,9 +37,10 @@ public:
   }
 
   [[nodiscard]] std::unique_ptr<process> host(const std::string& name, const char* command,
-                                              const std::string& grace) const {
+                                              const std::string& grace,
+                                              const char* log_level = "warn") const {
     const words flags{"--listen", "127.0.0.1:0", "--drain-on-sigterm",
-                      grace,      "--log-level", "warn"};
+                      grace,      "--log-level", log_level};
     auto result = mark_.launch({PAXTOR_BENCH, command, name, voters_, {}, flags});
     paxtor::tools::await_ready(*result, name, in_time);
     return result;
@@ -97,6 +98,22 @@ TEST_CASE("SIGTERM: a node serves on until its singleton has moved, and then end
   }
 }
 
+TEST_CASE("SIGTERM: with no option, it and Ctrl-C make a program drain and leave before it ends") {
+  small_cluster cluster;
+  for (const int number : {SIGTERM, SIGINT}) {
+    CAPTURE(number);
+    const auto only = cluster.host("only", "demo-node", "0s", "info");
+    REQUIRE(cluster.increment()["node"] == "only");
+    only->signal(number);
+    CHECK(only->wait(in_time) == 128 + number);
+    const auto log = only->read_errors(in_time);
+    INFO(log);
+    CHECK(contains(log, "asked to end: drain"));
+    CHECK(contains(log, "left the cluster"));
+    CHECK_FALSE(contains(log, "without a complete drain"));
+  }
+}
+
 TEST_CASE("SIGTERM: a node leaves at the end of the grace period, and says what it kills") {
   small_cluster cluster;
   for (const auto& kind : program_kinds) {
@@ -121,7 +138,11 @@ TEST_CASE("SIGTERM: a second one ends a draining node at once") {
     REQUIRE(cluster.increment()["node"] == name);
     only->signal(SIGTERM);
     cluster.await_drain_of(name);
-    only->signal(SIGTERM);
+    // A signal that follows the first within moments counts as its echo.
+    CHECK(eventually(in_time, [&] {
+      only->signal(SIGTERM);
+      return only->wait(std::chrono::milliseconds{100}).has_value();
+    }));
     CHECK(only->wait(in_time) == killed_by_sigterm);
     CHECK(eventually(in_time, [&] { return cluster.member(name).is_null(); }));
   }
