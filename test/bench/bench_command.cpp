@@ -554,6 +554,7 @@ Example:
   add_bench_scale(app, line);
   add_bench_balance(app, line);
   add_bench_overload(app, line);
+  add_bench_stops(app, line);
   add_bench_handles(app, line);
   add_bench_follow(app, line);
   add_bench_http(app, line);

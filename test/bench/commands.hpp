@@ -17,6 +17,7 @@ void add_bench_recovery(CLI::App& app, command_line& line);
 void add_bench_scale(CLI::App& app, command_line& line);
 void add_bench_balance(CLI::App& app, command_line& line);
 void add_bench_overload(CLI::App& app, command_line& line);
+void add_bench_stops(CLI::App& app, command_line& line);
 void add_bench_handles(CLI::App& app, command_line& line);
 void add_bench_follow(CLI::App& app, command_line& line);
 void add_bench_http(CLI::App& app, command_line& line);

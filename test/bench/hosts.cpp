@@ -4,6 +4,8 @@
 #include <iostream>
 #include <limits>
 
+#include <unistd.h>
+
 #include <CLI/CLI.hpp>
 
 #include "test/bench/account.hpp"
@@ -17,13 +19,24 @@ namespace paxtor::tools {
 
 namespace {
 
+caf::behavior exit_witness(caf::event_based_actor* self) {
+  self->set_exit_handler([self](caf::exit_msg& message) {
+    const bool is_printed = ::write(STDOUT_FILENO, &exit_witness_mark, 1) == 1;
+    self->quit(is_printed ? message.reason : caf::make_error(caf::sec::runtime_error));
+  });
+  return {[](ping_atom, int number) { return number; }};
+}
+
 int run_bench_host(const settings& given) {
   const auto options = given.resolve(stay::node, {.listen = "127.0.0.1:0", .log_level = "error"});
   if (!options)
     return complain(options.why(), exit_usage);
   caf::error problem;
-  const auto node =
-    client::join(*options, problem, [&](auto& config) { add_bench_types(config, options->name); });
+  const auto add_all_types = [&](auto& config) {
+    add_bench_types(config, options->name);
+    add_actor_type(config, exit_witness_type, exit_witness);
+  };
+  const auto node = client::join(*options, problem, add_all_types, signals_go_to::library);
   if (!node)
     return complain("cannot join: " + why_not_joined(problem), exit_unavailable);
   std::cout << R"({"ready":true})" << std::endl;

@@ -14,6 +14,11 @@
 
 namespace paxtor::tools {
 
+/// The hosts of `start_bench_hosts` also have this type. It answers (ping_atom, n), and prints the
+/// mark at its exit message.
+inline constexpr const char* exit_witness_type = "exit-witness";
+inline constexpr char exit_witness_mark = '!';
+
 /// The types of `add_types`, and the account.
 void add_bench_types(caf::actor_system_config& config, const std::string& node);
 

@@ -108,6 +108,14 @@ TEST_CASE("bench: http counts the answers of an overloaded key") {
   CHECK(result.json()["overload"]["share_of_capacity"] <= 1);
 }
 
+TEST_CASE("bench: in each of the stops, every instance gets its exit message") {
+  const marked mark;
+  const auto result =
+    mark.run({"bench", "stops", "--singletons", "200", "--json"}, {}, 5 * in_time);
+  REQUIRE_MESSAGE(result.status == 0, result.err);
+  CHECK(result.json()["rows"].size() == 5);
+}
+
 TEST_CASE("bench: voters come back and a standby catches up while many locks are held") {
   const marked mark;
   const scratch files;
