@@ -35,7 +35,7 @@ struct config : caf::actor_system_config {
       .add(who, "who", "the account")
       .add(deposit, "deposit", "cents to pay in; negative: to withdraw")
       .add(times, "times", "how often");
-    paxtor::load(*this, {.drain_on_sigterm = 30s});
+    paxtor::load(*this);
     bank::add_accounts(*this);
   }
 };

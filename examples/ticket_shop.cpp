@@ -44,12 +44,12 @@ struct config : caf::actor_system_config {
       .add(orders, "orders", "how many orders the caller places")
       .add(seats, "seats", "for how many seats")
       .add(traceparent, "traceparent", "the trace that the caller's requests belong to");
-    paxtor::load(*this, {.drain_on_sigterm = 30s});
+    paxtor::load(*this);
     shop::add_shop(*this, {pay, pay});
     if (const char* file = std::getenv("SPANS_FILE")) {
       const auto spans = std::make_shared<otlp::exporter>("ticket_shop", otlp::to_file(file));
       paxtor::on_span(*this, [spans](const paxtor::trace_span& span) { spans->add(span); });
-      // It runs after the drain. Without it, SIGTERM would skip the exporter's destructor.
+      // SIGTERM would skip the exporter's destructor, so it lets `main` return, which drains too.
       (void)std::signal(SIGTERM, [](int) { ::sem_post(&stopped); });
     }
   }

@@ -36,7 +36,7 @@ endfunction()
 paxtor_rehearsal_test("the judge finds planted faults, and no others" ledger_test.py)
 # The long times let a busy machine stand still without a finding.
 paxtor_rehearsal_test("a short day leaves the ledger whole" rehearse.py "${PROJECT_BINARY_DIR}" --deploys 4 --calm 0
-                      --ttl 60 --grace 120 --move-timeout 120 --patience 120)
+                      --ttl 60 --move-timeout 120 --patience 120)
 set_tests_properties("rehearsal: a short day leaves the ledger whole" PROPERTIES RUN_SERIAL TRUE)
 # It takes three minutes and measures times, so it runs only with `ctest -C BadDay`.
 paxtor_rehearsal_test("a bad day ends well" rehearse.py "${PROJECT_BINARY_DIR}" --bad-day CONFIGURATIONS BadDay)

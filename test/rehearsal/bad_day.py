@@ -39,7 +39,7 @@ class BadDay(Day):
         self.due = time.monotonic()
         self.nodes.settings = {name: {"PAXTOR_REBALANCE_AFTER": f"{REBALANCE_AFTER}s"} for name in VOTERS} | {
             UNREACHABLE: {"PAXTOR_ADVERTISE": f"{FAR}:{CLOSED_PORT}"},
-            UNRELATED: {"REHEARSAL_UNRELATED": "on", "PAXTOR_DRAIN_ON_SIGTERM": f"{options.grace}s",
+            UNRELATED: {"REHEARSAL_UNRELATED": "on",
                         "PAXTOR_LISTEN": f"{NEAR}:{UNRELATED_PORT}", "PAXTOR_ADVERTISE": f"{FAR}:{UNRELATED_PORT}"}}
 
     def join(self, *names: str) -> None:

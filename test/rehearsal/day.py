@@ -248,7 +248,7 @@ class Day:
         self.nodes.measure_memory()
         process = self.nodes.running.pop(host)
         process.terminate()
-        self.require(f"{host} had ended", lambda: process.poll() is not None, self.options.grace)
+        self.require(f"{host} had ended", lambda: process.poll() is not None, self.options.patience)
         if process.returncode != -signal.SIGTERM:
             self.record("finding", "ended_badly", f"{host} with status {process.returncode}")
 

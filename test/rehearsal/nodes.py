@@ -45,9 +45,10 @@ class Nodes:
         if name in PORTS:
             env |= {"PAXTOR_LISTEN": f"{NEAR}:{PORTS[name]}", "PAXTOR_ADVERTISE": f"{FAR}:{PORTS[name]}"}
         if name in HOSTS:
-            env |= {"REHEARSAL_HOST": "on", "PAXTOR_DRAIN_ON_SIGTERM": f"{self.options.grace}s",
-                    "PAXTOR_MOVE_TIMEOUT": f"{self.options.move_timeout}s",
+            env |= {"REHEARSAL_HOST": "on", "PAXTOR_MOVE_TIMEOUT": f"{self.options.move_timeout}s",
                     "PAXTOR_HTTP": f"{ADDRESS}:{HTTP_PORTS[name]}", "PAXTOR_HTTP_CALLS": "on"}
+        if build["release"].startswith("0.9."):
+            env["PAXTOR_DRAIN_ON_SIGTERM"] = "10s" if name in HOSTS else "0s"  # It drains only when asked to.
         is_voter = name in VOTERS
         if is_voter and self.options.scale:
             env["PAXTOR_REBALANCE_AFTER"] = "2s"

@@ -71,7 +71,6 @@ def parse_options() -> argparse.Namespace:
     add("--memory", metavar="MIB", type=within(64, 1 << 20), default=512, help="the limit of each process")
     add("--calm", metavar="S", type=within(0, 86_400), default=10, help="the time before the first event")
     add("--ttl", metavar="S", type=within(10, 60), default=20, help="the node option ttl")
-    add("--grace", metavar="S", type=within(1, 3600), default=10, help="the node option drain_on_sigterm")
     add("--move-timeout", metavar="S", type=within(1, 3600), default=30, help="the node option move_timeout")
     add("--patience", metavar="S", type=within(1, 3600), default=30, help="the longest wait for what must happen")
     add("--keep", action="store_true", help="keep the ledger and the logs even without a finding")

@@ -54,7 +54,7 @@ class DeployTest(unittest.TestCase):
 
     def start_node(self, name: str) -> subprocess.Popen[str]:
         settings = {"PAXTOR_NAME": name, "PAXTOR_HTTP": f"127.0.0.1:{self.ports[name]}", "PAXTOR_HTTP_CALLS": "true"}
-        host = [self.shop, "--role=host", "--paxtor.listen=127.0.0.1:0", "--paxtor.drain-on-sigterm=30s"]
+        host = [self.shop, "--role=host", "--paxtor.listen=127.0.0.1:0"]
         node = start(self.cleanup, [self.paxtor, "node"] if name == "gateway" else host,
                      env=self.environment | settings)
         wait_until(f"{name} is ready", lambda: is_ready(self.ports[name], "/readyz"))

@@ -12,7 +12,6 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: tickets}
     spec:
-      terminationGracePeriodSeconds: 30 # at least 5 s more than PAXTOR_DRAIN_ON_SIGTERM and any preStop sleep
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -35,7 +34,6 @@ spec:
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
             - name: PAXTOR_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            - {name: PAXTOR_DRAIN_ON_SIGTERM, value: 25s}
             - {name: PAXTOR_HEALTH, value: "0.0.0.0:4881"}
             - {name: PAXTOR_TLS_CERTIFICATE, value: /run/paxtor/node.pem}
             - {name: PAXTOR_TLS_KEY, value: /run/paxtor/node.key}
