@@ -192,7 +192,7 @@ constexpr option table[] = {
    "if lowered, limits what waits in one singleton's handle and mailbox; else memory does", nullptr,
    mib, 4 * gib},
   {"move_timeout", &o::move_timeout, stay::node, "TIME", defaults{"30s"},
-   "kill a singleton that takes longer to end for a move or a passivation", nullptr, 100,
+   "how long a move or a passivation waits for a singleton that makes no progress", nullptr, 100,
    in_ms(std::chrono::hours{24})},
   {"rebalance_after", &o::rebalance_after, stay::node, "TIME", defaults{"0s"},
    "for voters: even out the singletons when the hosts have been the same this long (0s: off)",

@@ -77,6 +77,7 @@ public:
   /// state of `self`. What fn starts, actors or threads, does not end with the lock: wait for it in
   /// fn. Locks of `self`, or of an enclosing with_lock, do not count here: whoever asks for such a
   /// key again waits for ever, and hears of no deadlock. Take all keys in one call.
+  /// An orderly stop of the node lets fn finish within its grace period, and fails waiting calls.
   /// ERRORS: as lock, and caf::exit_reason::unhandled_exception if fn throws (CAF 1.x:
   /// caf::sec::runtime_error).
   template <class Self, class Fn>

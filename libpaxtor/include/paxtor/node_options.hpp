@@ -124,8 +124,8 @@ struct node_options {
   /// messages: at most if it is lower, else at least. A message counts as its serialized size plus
   /// 256 bytes. A full queue fails requests with errc::overloaded, and drops other messages.
   std::string handle_buffer = "16MiB";
-  /// How long a singleton of this node may take to end for a move or a passivation. Its host waits
-  /// at most half of that for open requests, then sends an exit message, and kills it at the end.
+  /// How long a move or a passivation waits for a singleton of this node that makes no progress.
+  /// Its host then sends the exit message, or kills an instance that has had it.
   std::chrono::milliseconds move_timeout{30'000};
   /// A file with the authority's revocation lists, in PEM or DER. Peers whose certificate it lists
   /// are refused, and their links are ended.
