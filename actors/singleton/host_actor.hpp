@@ -4,6 +4,7 @@
 /// The singleton host: starts the actors that the cluster places on this node, and says what
 /// becomes of them.
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -185,6 +186,12 @@ private:
     /// At any depth, as of the latest pass.
     std::map<caf::actor_id, busy_child> busy_children{};
     bool is_stalled = false;
+    /// Of the latest survey for a hand-over: it has passed the instance, and asks its children.
+    std::shared_ptr<std::atomic<bool>> survey_is_at_children{};
+
+    [[nodiscard]] bool waits_for_children() const {
+      return survey_is_at_children && *survey_is_at_children;
+    }
   };
 
   struct first_call {
@@ -234,7 +241,7 @@ private:
   void carry_out(const session::host_output::check_requests& output);
   /// Asks the instance and its children whether they have work left, if `host_` has ordered that.
   /// `on_surveyed` follows.
-  void survey(const instance& running, const std::optional<session::survey_order>& order);
+  void survey(instance& running, const std::optional<session::survey_order>& order);
   void on_surveyed(local_actor_id id, const session::survey_result& result);
   /// It leaves out the fields that cost more to read.
   [[nodiscard]] session::instance_reading reading_of(const instance& running) const;

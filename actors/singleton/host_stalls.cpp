@@ -71,7 +71,8 @@ bool host_actor::look_at_children(int most) {
     const auto running = instances_.find(root);
     // A child that is blocked is idle, or holds up a survey with an `.await`.
     if (running != instances_.end() && !net::has_ended(child.get())
-        && (!net::waits_for_message(child) || host_.is_surveyed(root))) {
+        && (!net::waits_for_message(child)
+            || (host_.is_surveyed(root) && running->second.waits_for_children()))) {
       auto& busy = running->second.busy_children[child->id()];
       busy.is_seen = true;
       probe_member(running->second, child, *busy.traffic, busy.silent);
@@ -111,8 +112,10 @@ void host_actor::report_stall(const instance& running) {
     report(*running.traffic, running.silent, session::stall_cause::await);
   else if (running.silent.in_handler)
     report(*running.traffic, running.silent, session::stall_cause::handler);
-  for (const auto& [id, child] : running.busy_children)
-    report(*child.traffic, child.silent, session::stall_cause::child);
+  // Until then the instance has a backlog, which a stalled child must not cut short.
+  if (running.waits_for_children())
+    for (const auto& [id, child] : running.busy_children)
+      report(*child.traffic, child.silent, session::stall_cause::child);
 }
 
 void host_actor::look_for_stall(instance& running) {

@@ -15,6 +15,7 @@
 #include "actors/common/subscription_end.hpp"
 #include "actors/singleton/host_actor.hpp"
 #include "net/caf/runtime/type_facts.hpp"
+#include "net/caf/runtime/version.hpp"
 
 void paxtor::detail::note_options(caf::actor_system_config& cfg, const std::string& name,
                                   actor_type_options options) {
@@ -39,6 +40,11 @@ public:
                      work_.load(), awaited_replies_.load());
   }
 
+  /// The result becomes true when the instance has answered, and its children are asked.
+  [[nodiscard]] std::shared_ptr<std::atomic<bool>> watch_children() {
+    return is_at_children_ = std::make_shared<std::atomic<bool>>(false);
+  }
+
   /// A parent answers before its children, so they have got all jobs that it passes on. A blocking
   /// actor cannot be asked, and may loop until its exit message, so it holds up no hand-over.
   static void ask(const std::shared_ptr<work_survey>& survey, caf::abstract_actor& member,
@@ -49,9 +55,12 @@ public:
       if ((work & net::work_kind::own_requests) != 0)
         survey->awaited_replies_ += net::count_awaited_replies(*scheduled);
       // A hand-over also waits for the backlog of a child whose reply the parent waits for.
-      if (survey->order_.asks_children && (work == 0 || survey->order_.is_for_hand_over))
-        for (const auto& child : children_of(member))
-          ask(survey, *child->get(), !survey->order_.is_for_hand_over);
+      if (!survey->order_.asks_children || (work != 0 && !survey->order_.is_for_hand_over))
+        return;
+      if (survey->is_at_children_)
+        *survey->is_at_children_ = true;
+      for (const auto& child : children_of(member))
+        ask(survey, *child->get(), !survey->order_.is_for_hand_over);
     };
     if (scheduled != nullptr)
       (counts_new_messages ? net::look_for_any_work : net::look_for_work)(*scheduled, on_result);
@@ -67,6 +76,7 @@ private:
   session::survey_order order_;
   std::atomic<net::work_kinds> work_ = 0;
   std::atomic<std::uint64_t> awaited_replies_ = 0;
+  std::shared_ptr<std::atomic<bool>> is_at_children_;
 };
 
 bool children_wait_for_messages(const caf::abstract_actor& parent) {
@@ -116,14 +126,14 @@ std::string host_actor::cost_of_move(const instance& running, bool bars_jobs) co
 }
 
 void host_actor::carry_out(const session::host_output::check_idle& output) {
-  const auto& running = instances_.at(output.instance);
+  auto& running = instances_.at(output.instance);
   const bool active =
     running.traffic->is_active(running.actor) || has_subscription(*running.actor->get());
   survey(running, host_.on_idle_read(boot_now(), output, active, reading_of(running)));
 }
 
 void host_actor::carry_out(const session::host_output::check_requests& output) {
-  const auto& running = instances_.at(output.instance);
+  auto& running = instances_.at(output.instance);
   const auto& actor = *running.actor->get();
   const bool is_blocked = net::waits_for_message(running.actor);
   auto reading = reading_of(running);
@@ -136,14 +146,15 @@ void host_actor::carry_out(const session::host_output::check_requests& output) {
   survey(running, host_.on_work_read(boot_now(), output, reading));
 }
 
-void host_actor::survey(const instance& running,
-                        const std::optional<session::survey_order>& order) {
+void host_actor::survey(instance& running, const std::optional<session::survey_order>& order) {
   if (!order)
     return;
   if (order->returns_waiters)
     caf::anon_send(caf::actor_cast<caf::actor>(running.actor), return_waiters_atom::value);
-  work_survey::ask(std::make_shared<work_survey>(address(), running.actor->id(), *order),
-                   *running.actor->get(), order->counts_new_messages);
+  const auto begun = std::make_shared<work_survey>(address(), running.actor->id(), *order);
+  if (order->is_for_hand_over)
+    running.survey_is_at_children = begun->watch_children();
+  work_survey::ask(begun, *running.actor->get(), order->counts_new_messages);
 }
 
 void host_actor::on_surveyed(local_actor_id id, const session::survey_result& result) {

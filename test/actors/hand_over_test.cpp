@@ -364,8 +364,14 @@ TEST_CASE_FIXTURE(short_timeout, "hand-over: endless work has an end, and the dr
   begin("child", [&](self_ptr self) {
     tell(adopt_puppet(self), [](self_ptr child) { await_for_ever(child, helper_of(child)); });
   });
+  // The child's stall must not cut short the backlog of its parent.
+  begin("child", [&](self_ptr self) {
+    for (int i = 0; i < 120; ++i)
+      self->send(self, message_for([this](self_ptr parent) { nap(parent), ++jobs; }));
+  });
   wait_behind(never, voter.api.name("polls", "puppet"));
   const auto report = drained();
+  CHECK(jobs == 120);
   std::map<std::string, std::string> losses;
   for (const auto& loss : report.losses)
     losses[loss.name] = loss.error;
