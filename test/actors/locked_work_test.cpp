@@ -175,7 +175,7 @@ TEST_CASE("locked work: a function that outlasts the grace period is named") {
   });
   CHECK(paxtor::code_of(problem) == errc::timed_out);
   CHECK(paxtor::describe(problem).find("the-job") != std::string::npos);
-  CHECK_MESSAGE(log.find(R"(is cut short" keys="\"the-job)") != std::string::npos, log);
+  CHECK_MESSAGE(log.find(R"(is cut short node=worker keys="\"the-job)") != std::string::npos, log);
 }
 
 TEST_CASE("locked work: a lost lease stops a function at once, also in a stop") {
