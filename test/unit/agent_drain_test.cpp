@@ -110,6 +110,21 @@ TEST_CASE("R4: an order to hand over that was lost comes with the next sync") {
   CHECK(x.notices<registry::hand_over>(x.a).size() == 1);
 }
 
+TEST_CASE("R20: a node that has missed an instance learns from a sync where it is handed over") {
+  drain_world x;
+  x.drain("a");
+  x.at(x.a).singleton_exited(x.now, x.old.name, x.old.grant, false, "handed over");
+  x.settle();
+  x.drain("a", false);
+  x.members[x.user].lose_effects = true;
+  x.start_last(x.b);
+  REQUIRE(x.drain("b").moving == 1);
+  REQUIRE(x.notices<name_leaves>(x.user).empty());
+  x.members[x.user].lose_effects = false;
+  REQUIRE(x.until([&] { return !x.notices<name_leaves>(x.user).empty(); }));
+  CHECK(x.notices<name_leaves>(x.user).front().where.grant == x.old.grant);
+}
+
 TEST_CASE("R20: a node that waits learns where an instance is handed over as soon as it runs") {
   drain_world x;
   x.drain("a");
@@ -118,16 +133,7 @@ TEST_CASE("R20: a node that waits learns where an instance is handed over as soo
   x.drain("a", false);
   x.drain("b");
   REQUIRE(x.notices<name_leaves>(x.user).empty());
-  SUBCASE("from the entry of its start") {
-    x.start_last(x.b);
-  }
-  SUBCASE("from the next sync, if it has missed that") {
-    x.members[x.user].lose_effects = true;
-    x.start_last(x.b);
-    REQUIRE(x.notices<name_leaves>(x.user).empty());
-    x.members[x.user].lose_effects = false;
-    REQUIRE(x.until([&] { return !x.notices<name_leaves>(x.user).empty(); }));
-  }
+  x.start_last(x.b);
   const auto news = x.notices<name_leaves>(x.user);
   REQUIRE(news.size() == 1);
   CHECK(news[0].where.grant == x.old.grant);

@@ -439,6 +439,7 @@ TEST_CASE("singleton host: a silent peer times out, and a busy one does not") {
   f.host.on_let_go(f.now, alice, name_of(1), grant);
   CHECK(f.take_one<out::ask_to_let_go>().name == name_of(3));
   CHECK(f.exit().instance == first);
+  f.host.on_exited(f.now, first, false, "end");
   f.pass(5s - 1us);
   CHECK(f.take<out::peer_timed_out>().empty());
   f.pass(1us);

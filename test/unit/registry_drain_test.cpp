@@ -156,7 +156,7 @@ TEST_CASE("R5: a drain counts the hand-overs that lose work, until it is undone"
   CHECK(report.singletons == 0);
   CHECK(report.lost == (level == 6 ? 0 : 25));
   REQUIRE(report.losses.size() == (level == 6 ? 0 : 20));
-  CHECK((level == 6 || report.losses.front() == failed_move{"\"1\"", "h1", "work left"}));
+  CHECK((level == 6 || report.losses.front() == failed_move{"1", "h1", "work left"}));
   w.ask(drain{w.from(w.caller), "h1", false});
   CHECK(w.drain("h1").lost == 0);
 }

@@ -333,8 +333,10 @@ void hand_over::note_open_work(time_point now, const instance_reading& reading) 
   const auto open = reading.open_work + state.awaited_replies;
   if (state.least_open && (open >= *state.least_open || canary("MOVE_IGNORES_PROGRESS")))
     return;
+  // In step 3, the time begins with `on_exit_checked`, and the first measure is no progress.
+  if (state.least_open || !is_past_work())
+    state.progress_at = now;
   state.least_open = open;
-  state.progress_at = now;
 }
 
 // -- step 3: exiting ------------------------------------------------------------------------------
