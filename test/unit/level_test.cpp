@@ -319,6 +319,20 @@ TEST_CASE("B2: tokens that were ahead of the clock grow after a restore, or noth
   CHECK(first_token(1, max_token_base / 1000 - 1, 0) == 0);
 }
 
+TEST_CASE("B2: a floor stays good when the entries of the wait pass it") {
+  constexpr auto last = noon_ms * 1000;
+  founding rule{lease_options{.founding = {.token_floor = last + 1}}, time_point{1h}};
+  const auto next_at = [&](duration elapsed, std::uint64_t applied) {
+    rule.applied({served, cluster_phase::restored, index{applied}, {}, noon_ms});
+    auto entry = rule.next(time_point{1h} + elapsed, noon_ms / 2, first_epoch);
+    CHECK_FALSE(rule.needs_floor_above());
+    return entry;
+  };
+  CHECK_FALSE(next_at(0s, last));
+  CHECK_FALSE(next_at(1s, last + 10));
+  CHECK(next_at(1min, last + 10).value_or(paxos::entry{}).kind == paxos::entry_kind::begin);
+}
+
 TEST_CASE("B1: no lock is granted and no singleton starts before the cluster begins") {
   using namespace registry;
   registry::test::world world{0};

@@ -19,6 +19,11 @@ founding::founding(const lease_options& leases, time_point now, std::uint64_t fo
 void founding::applied(const registry::standing& standing) {
   if (standing.level != standing_.level || standing.phase != standing_.phase)
     proposed_ = false;
+  // B2: a floor that the restored data has passed is left over from an earlier time. That is judged
+  // once, because the entries of the wait may pass a good floor too.
+  if (standing.phase == cluster_phase::restored && standing_.phase != cluster_phase::restored
+      && options_.token_floor <= standing.last.value)
+    options_.token_floor = 0;
   standing_ = standing;
 }
 
@@ -99,7 +104,7 @@ std::optional<std::uint64_t> founding::needs_floor_above() const {
 
 std::optional<paxos::entry> founding::begin(time_point now, std::uint64_t unix_ms) {
   const auto base = base_by_clock(now, unix_ms);
-  needs_floor_ = !base && options_.token_floor <= standing_.last.value;
+  needs_floor_ = !base && options_.token_floor == 0;
   if (needs_floor_) {
     notice("this restored cluster grants nothing, because this machine's clock is behind the "
            "restored data, and fencing tokens could repeat: correct the clock if it is wrong, or "
