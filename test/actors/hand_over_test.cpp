@@ -5,6 +5,7 @@
 
 #include <paxtor/durable.hpp>
 
+#include "test/actors/logged_by.hpp"
 #include "test/actors/nodes.hpp"
 #include "test/actors/puppet.hpp"
 
@@ -280,6 +281,22 @@ TEST_CASE_FIXTURE(deploy, "hand-over: the exit message comes within the grace pe
   }
   CHECK(leave(leaver, 16s).get() == errc::timed_out);
   CHECK(jobs == 2);
+}
+
+TEST_CASE_FIXTURE(deploy, "hand-over: the log of a stop that runs out of time says what is lost") {
+  const gate never;
+  wait_behind(never, voter.api.name("polls", "puppet"));
+  REQUIRE(ask(voter.api.name("stubborn", "puppet"), [](self_ptr self) {
+            self->set_exit_handler([](caf::exit_msg&) {});
+          }).ok());
+  const auto log = logged_by([&] { CHECK(leave(host, 8s).get() == errc::timed_out); });
+  const auto has_line = [&log](const std::string& text, const std::string& key) {
+    const auto at = log.find(text);
+    return at != std::string::npos && log.find(key, at) < log.find('\n', at);
+  };
+  CAPTURE(log);
+  CHECK(has_line("has lost work", "polls"));
+  CHECK(has_line("because its node must stop", "stubborn"));
 }
 
 namespace {
