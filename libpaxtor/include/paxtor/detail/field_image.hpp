@@ -65,18 +65,19 @@ private:
 using image_walker = void (*)(image_pass& pass, const void* value);
 
 template <template <class...> class Template, class T>
-inline constexpr bool is_made_from = false;
+inline constexpr bool is_of_template = false;
 template <template <class...> class Template, class... Parts>
-inline constexpr bool is_made_from<Template, Template<Parts...>> = true;
+inline constexpr bool is_of_template<Template, Template<Parts...>> = true;
 
 template <class T, template <class...> class... Templates>
-inline constexpr bool is_made_from_any = (is_made_from<Templates, T> || ...);
+inline constexpr bool is_of_any_template = (is_of_template<Templates, T> || ...);
 
 /// Any other container may have more state than its items.
 template <class T>
 inline constexpr bool is_standard_container =
-  is_made_from_any<T, std::basic_string, std::vector, std::deque, std::list, std::set,
-                   std::multiset, std::map, std::multimap, std::unordered_set, std::unordered_map>;
+  is_of_any_template<T, std::basic_string, std::vector, std::deque, std::list, std::set,
+                     std::multiset, std::map, std::multimap, std::unordered_set,
+                     std::unordered_map>;
 
 template <class T>
 concept has_flat_numbers = requires(const T& items) {
@@ -123,8 +124,8 @@ void add_to_image(image_pass& pass, [[maybe_unused]] const T& value) {
     if (!value.valueless_by_exception())
       std::visit(image_adder{&pass}, value);
   } else if constexpr (requires {
-                         requires is_made_from_any<T, std::pair,
-                                                   std::tuple> || has_visitable_members<T>();
+                         requires is_of_any_template<T, std::pair,
+                                                     std::tuple> || has_visitable_members<T>();
                          detail::visit_parts(value, part_lister{});
                        }) {
     detail::visit_parts(value, image_adder{&pass});
