@@ -17,7 +17,6 @@
 #include <paxtor/error.hpp>
 
 #include "actors/client/call.hpp"
-#include "actors/durable/json_request.hpp"
 #include "actors/node/held_locks.hpp"
 #include "actors/node/late_overflow.hpp"
 #include "actors/node/locked_work.hpp"
@@ -42,6 +41,8 @@ constexpr std::chrono::seconds successor_start_patience{1};
 constexpr std::chrono::microseconds flush_interval{5000};
 /// How long a node that waits for no successor waits for its last messages.
 constexpr std::chrono::seconds last_messages_patience{3};
+/// How long a node without singletons waits for its open HTTP calls: their usual timeout.
+constexpr std::chrono::seconds open_calls_patience{10};
 /// A longer grace period would overflow the clock.
 constexpr std::chrono::milliseconds longest_grace = std::chrono::hours{24 * 365};
 
@@ -217,7 +218,7 @@ std::chrono::steady_clock::time_point drain_without_waiting(node& leaver,
   // From now on, the host hands over by itself before the lease expires.
   if (drains)
     announce_leave(leaver, longest_grace, true);
-  leaver.finish_clients(clock::now() + (drains ? grace / 2 : usual_call_timeout));
+  leaver.finish_clients(clock::now() + (drains ? grace / 2 : open_calls_patience));
   if (leaver.leaving())
     return end;
   auto messages_end = clock::time_point::max();

@@ -164,7 +164,7 @@ TEST_CASE("on demand: after its host has gone, a singleton starts with its next 
   REQUIRE(increment(voter, lazy) == 1);
   REQUIRE(increment(voter, eager) == 1);
   add_worker(cluster, "second");
-  first.stop();
+  leave_abruptly(first.api);
   REQUIRE(eventually([&] {
     const auto found = listed(voter, "eager");
     return found && found->node == "second";
