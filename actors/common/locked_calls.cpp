@@ -5,6 +5,7 @@
 
 #include <paxtor/detail/requests.hpp>
 
+#include "libpaxtor/base/canary.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "net/caf/runtime/running_actor.hpp"
 
@@ -138,6 +139,8 @@ void locked_calls::excuse(caf::actor_addr worker) {
 }
 
 bool locked_calls::has_early_function(time_point now) const {
+  if (canary("STOP_CUTS_LOCKED_WORK"))
+    return false;
   const std::lock_guard guard{mutex_};
   return std::ranges::any_of(calls_, [now](const auto& entry) {
     const open_call& call = entry.second;
@@ -146,6 +149,8 @@ bool locked_calls::has_early_function(time_point now) const {
 }
 
 bool locked_calls::has_open_calls() const {
+  if (canary("STOP_CUTS_LOCKED_WORK"))
+    return false;
   const std::lock_guard guard{mutex_};
   return std::ranges::any_of(calls_, [](const auto& entry) { return !entry.second.is_excused; });
 }
