@@ -210,6 +210,9 @@ int run_node(const settings& given, type_adder add_types, bool tied_to_parent) {
   if (const auto grace = options.drain_on_sigterm; last_signal == SIGTERM && grace.count() > 0)
     (void)cluster{node->api()}.drain_and_leave(grace);
   node.reset();
+  // A shell ends its loop or script only if Ctrl-C has terminated the command.
+  if (last_signal == SIGINT)
+    die_of(SIGINT);
   return status;
 }
 
