@@ -13,6 +13,7 @@
 #include "actors/common/limits.hpp"
 #include "actors/durable/once_relay.hpp"
 #include "actors/node/self_drain.hpp"
+#include "actors/node/sigterm_watch.hpp"
 #include "actors/singleton/singleton_proxy.hpp"
 #include "net/caf/bytes/named_types.hpp"
 #include "net/caf/runtime/types.hpp"
@@ -143,6 +144,7 @@ nlohmann::json cluster::counters() const {
 
 void cluster::serve() const {
   constexpr std::chrono::milliseconds look_interval{100};
+  actors::sigterm_watch::take_default_signals();
   while (impl_ && !impl_->leaving())
     std::this_thread::sleep_for(look_interval);
   leave(); // It waits for the thread that has begun to leave.

@@ -1,14 +1,59 @@
 #include "actors/api/module.hpp"
 
+#include <cstddef>
 #include <stdexcept>
+
+#include <unistd.h>
 
 #include <paxtor/error.hpp>
 
+#include "actors/common/locked_calls.hpp"
 #include "actors/config/option_table.hpp"
 #include "libpaxtor/base/check.hpp"
 #include "net/telemetry/log.hpp"
 
 namespace paxtor::actors {
+
+namespace {
+
+/// Longer than any drain with default options. It ends the wait for one that is deadlocked.
+constexpr std::chrono::seconds exit_drain_patience{20};
+
+void log_losses_of_late_exit(const node& leaver) {
+  if (leaver.leaving())
+    return;
+  std::size_t unsent = 0;
+  for (const auto& proxy : leaver.names().proxies())
+    unsent += proxy->waiting();
+  const auto keys = leaver.lease().calls().unfinished_keys();
+  if (!leaver.hosts_singletons() && unsent == 0 && keys.empty())
+    return;
+  net::logger{leaver.name()}.warn(
+    "exit outside the main thread skips the drain, so singletons here lose their mailboxes and get "
+    "no exit message: call leave() first",
+    {{"unsent_messages", unsent}, {"unfinished_with_lock", first_lock_keys(keys)}});
+}
+
+sigterm_watch::settings drain_at_process_end(const std::shared_ptr<node>& joined,
+                                             const node_options& options) {
+  return {.insists = options.drain_on_sigterm.count() > 0,
+          .on_stop = [joined](int number) { joined->leave_at_signal(number); },
+          .on_late_exit = [joined] { log_losses_of_late_exit(*joined); },
+          .exit_patience = exit_drain_patience + options.drain_on_sigterm + options.shutdown_delay};
+}
+
+/// ERRORS: cannot_open: no thread or descriptor is left.
+caf::error start_sigterm_watch(std::unique_ptr<sigterm_watch>& watch,
+                               sigterm_watch::settings chosen) {
+  try {
+    watch = std::make_unique<sigterm_watch>(std::move(chosen));
+    return {};
+  } catch (const std::runtime_error& ex) {
+    return make_error(errc::cannot_open, std::string{"cannot wait for SIGTERM: "} + ex.what());
+  }
+}
+
+} // namespace
 
 module::module(caf::actor_system& sys, std::unique_ptr<net::system_module> wrapped)
     : net::links_module(sys, std::move(wrapped)), unit_(&sys) {
@@ -60,16 +105,6 @@ std::shared_ptr<node> module::current() const {
   return current_.lock();
 }
 
-caf::error module::watch_signals(std::shared_ptr<node> joined, bool insists) {
-  try {
-    sigterm_ = std::make_unique<sigterm_watch>(
-      insists, [joined = std::move(joined)](int number) { joined->leave_at_signal(number); });
-    return {};
-  } catch (const std::runtime_error& ex) {
-    return make_error(errc::cannot_open, std::string{"cannot wait for SIGTERM: "} + ex.what());
-  }
-}
-
 caf::expected<std::shared_ptr<node>> module::join(const plan& what) {
   std::lock_guard guard{mutex_};
   if (node_ && !node_->leaving())
@@ -81,6 +116,13 @@ caf::expected<std::shared_ptr<node>> module::join(const plan& what) {
                                          + node_->name()
                                          + "', are still running: stop them, then join again");
   sigterm_.reset();
+  // The test kit's nodes are no processes, and a signal is meant for the test.
+  const bool watches_signals = takes_signals_ && !what.simulated;
+  // The kernel drops a signal to the first process of a container unless it has a handler.
+  std::unique_ptr<sigterm_watch> while_joining;
+  if (watches_signals && getpid() == 1)
+    if (auto problem = start_sigterm_watch(while_joining, {}))
+      return problem;
   if (node_)
     node_->stop();
   node_.reset();
@@ -103,9 +145,8 @@ caf::expected<std::shared_ptr<node>> module::join(const plan& what) {
     if (http_)
       http_->belongs_to(started);
   });
-  // The test kit's nodes are no processes, and a signal is meant for the test.
-  if (made && takes_signals_ && !what.simulated) {
-    if (auto problem = watch_signals(*made, what.options.drain_on_sigterm.count() > 0)) {
+  if (made && watches_signals) {
+    if (auto problem = start_sigterm_watch(sigterm_, drain_at_process_end(*made, what.options))) {
       (*made)->stop();
       made = std::move(problem);
     }

@@ -34,8 +34,8 @@ public:
   /// Null if paxtor::load was not called for this system's config.
   [[nodiscard]] static module* of(caf::actor_system& sys);
 
-  /// Nodes that join from now on install no signal handler: for code that runs inside a program of
-  /// another language, or that reads its signals itself.
+  /// Nodes that join from now on watch neither signals nor `exit`: for code that runs inside a
+  /// program of another language, or that reads its signals itself.
   void leave_signals_alone() { takes_signals_ = false; }
 
   /// ERRORS: as paxtor::join.
@@ -45,9 +45,6 @@ public:
   [[nodiscard]] std::shared_ptr<node> current() const;
 
 private:
-  /// ERRORS: cannot_open: no thread or descriptor is left.
-  [[nodiscard]] caf::error watch_signals(std::shared_ptr<node> joined, bool insists);
-
   net::parking_unit unit_;
   std::atomic<bool> is_stopping_ = false;
   std::atomic<bool> takes_signals_ = true;
@@ -60,7 +57,7 @@ private:
   std::shared_ptr<node> node_;
   /// Speaks of `node_` until the system ends, or the next one joins.
   std::unique_ptr<http::door> http_;
-  /// Lets `node_` drain on SIGTERM and Ctrl-C.
+  /// Lets `node_` drain on SIGTERM, Ctrl-C and `exit`.
   std::unique_ptr<sigterm_watch> sigterm_;
 };
 

@@ -1,5 +1,6 @@
 #include "actors/node/sigterm_watch.hpp"
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cerrno>
@@ -7,6 +8,7 @@
 #include <csignal>
 #include <cstddef>
 #include <cstdint>
+#include <cstdlib>
 #include <mutex>
 #include <stdexcept>
 #include <system_error>
@@ -28,6 +30,8 @@ namespace {
 /// `timeout` signals its child and then its process group, and a wrapper may pass on a Ctrl-C that
 /// the terminal has also sent to the program. Signals this close together are one request.
 constexpr std::chrono::nanoseconds signal_echo_time = std::chrono::milliseconds{50};
+/// How long the end of the process waits for whoever reads its log.
+constexpr std::chrono::milliseconds last_log_patience{500};
 
 /// What all watches of the process share about one signal.
 struct watched_signal {
@@ -35,19 +39,44 @@ struct watched_signal {
   /// Readable from the signal's arrival on. It is never closed, since the handler may be using it.
   std::atomic<int> arrived{-1};
   std::atomic<bool> has_arrived{false};
-  /// The process that made `arrived`. A forked child must not wake its parent.
-  std::atomic<pid_t> process{0};
   std::atomic<std::size_t> watches{0};
   std::atomic<bool> is_insisted_on{false};
+  /// The last watch has removed the handler, which may still run on some thread.
+  std::atomic<bool> is_given_back{false};
   /// Written only while the handler is not installed.
   struct sigaction earlier {};
 };
 
 constinit watched_signal watched_sigterm{.number = SIGTERM};
 constinit watched_signal watched_sigint{.number = SIGINT};
+constexpr std::array watched_stop_signals{&watched_sigterm, &watched_sigint};
 /// 0: no signal has arrived.
 constinit std::atomic<std::int64_t> first_signal_ns{0};
 constinit std::mutex watched_signals_mutex;
+/// The process that made the descriptors. A forked child must not wake its parent.
+constinit std::atomic<pid_t> watching_process{0};
+
+enum class exit_kind : std::uint8_t { none, drains, is_too_late };
+
+/// What a thread that calls `exit` shares with the watches. That thread takes no lock and allocates
+/// nothing, because many programs call `exit` in a signal handler.
+struct watched_exit {
+  /// Readable from the call of `exit` on.
+  std::atomic<int> called{-1};
+  std::atomic<exit_kind> kind{exit_kind::none};
+  /// The watches whose threads have not finished.
+  std::atomic<std::size_t> watches{0};
+  /// The longest of any watch.
+  std::atomic<std::chrono::milliseconds> patience{};
+};
+
+constinit watched_exit watched_process_exit;
+
+/// The `wake_` of each watch. Requires `watched_signals_mutex`, and outlives all statics.
+std::vector<int>& watch_wake_descriptors() {
+  static auto& descriptors = *new std::vector<int>;
+  return descriptors;
+}
 
 int make_event_descriptor() {
   const int result = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -68,33 +97,117 @@ int make_event_descriptor() {
   _exit(128 + number);
 }
 
-struct sigaction present_action(const watched_signal& watched) {
+struct sigaction present_action(int number) {
   struct sigaction result {};
-  sigaction(watched.number, nullptr, &result);
+  sigaction(number, nullptr, &result);
   return result;
+}
+
+void install_watch_handler(int number, void (*handler)(int)) {
+  struct sigaction action {};
+  action.sa_handler = handler;
+  action.sa_flags = SA_RESTART;
+  sigaction(number, &action, nullptr);
+}
+
+/// Unlike SIG_IGN, a handler is not inherited by a program that the drain starts.
+void pass_over_sigpipe(int /*number*/) {}
+
+/// Ctrl-C also ends the reader in `program | tee log`. A failed write must not end the drain.
+void suspend_default_sigpipe() {
+  if (present_action(SIGPIPE).sa_handler == SIG_DFL)
+    install_watch_handler(SIGPIPE, pass_over_sigpipe);
+}
+
+void restore_default_sigpipe() {
+  if (present_action(SIGPIPE).sa_handler == pass_over_sigpipe)
+    install_watch_handler(SIGPIPE, SIG_DFL);
+}
+
+void await_watches_at_exit(exit_kind kind) {
+  auto& shared = watched_process_exit;
+  auto expected = exit_kind::none;
+  if (getpid() != watching_process || shared.watches == 0
+      || !shared.kind.compare_exchange_strong(expected, kind))
+    return;
+  const auto patience = kind == exit_kind::drains ? shared.patience.load() : last_log_patience;
+  const auto start = std::chrono::steady_clock::now();
+  suspend_default_sigpipe();
+  (void)eventfd_write(shared.called, 1);
+  // This thread may hold a mutex that a watch needs.
+  while (shared.watches > 0
+         && std::chrono::floor<std::chrono::milliseconds>(std::chrono::steady_clock::now() - start)
+              < patience)
+    poll(nullptr, 0, 1);
+  restore_default_sigpipe();
+}
+
+/// `exit` destroys the thread-local objects of its thread before any static one. A function of
+/// `atexit` would run after the end of each static that a singleton has made since `join`. Only the
+/// main thread can have this object, because the end of any other thread would look like `exit`.
+struct main_thread_exit_hook {
+  main_thread_exit_hook() = default;
+  ~main_thread_exit_hook() { await_watches_at_exit(exit_kind::drains); }
+  main_thread_exit_hook(const main_thread_exit_hook&) = delete;
+  main_thread_exit_hook& operator=(const main_thread_exit_hook&) = delete;
+  main_thread_exit_hook(main_thread_exit_hook&&) = delete;
+  main_thread_exit_hook& operator=(main_thread_exit_hook&&) = delete;
+};
+
+/// Before `main`, since any thread may call `join`.
+[[gnu::constructor]] void hook_exit_of_main_thread() {
+  if (gettid() == getpid()) {
+    thread_local const main_thread_exit_hook hook;
+  }
+}
+
+/// Requires `watched_signals_mutex`.
+void prepare_process_for_watches() {
+  [[maybe_unused]] static const int once =
+    std::atexit([] { await_watches_at_exit(exit_kind::is_too_late); });
+  if (watching_process == getpid())
+    return;
+  for (auto* watched : watched_stop_signals) {
+    watched->arrived = make_event_descriptor();
+    watched->watches = 0;
+    watched->has_arrived = false;
+  }
+  first_signal_ns = 0;
+  watched_process_exit.called = make_event_descriptor();
+  watched_process_exit.kind = exit_kind::none;
+  watched_process_exit.watches = 0;
+  watch_wake_descriptors().clear();
+  watching_process = getpid();
 }
 
 void handle_watched_signal(int number);
 
 void take_watched_signal(watched_signal& watched) {
-  const auto handler = present_action(watched).sa_handler;
-  // The program's own handler calls the one that it has replaced, and expects nothing of it.
-  if (handler != handle_watched_signal && handler != SIG_DFL && !watched.is_insisted_on)
+  const auto handler = present_action(watched.number).sa_handler;
+  // The program's own handler calls the one that it has replaced, and expects nothing of it. With
+  // SA_RESETHAND, the action is the default by then.
+  const bool is_chained =
+    handler != handle_watched_signal && (handler != SIG_DFL || !watched.is_given_back);
+  if (is_chained && !watched.is_insisted_on)
     return;
-  if (getpid() == watched.process && watched.watches > 0) {
+  if (getpid() == watching_process && watched.watches > 0) {
     const auto now = boot_ns();
     if (std::int64_t first = 0; !first_signal_ns.compare_exchange_strong(first, now)) {
       if (now - first > signal_echo_time.count())
         die_of_watched(watched.number);
       return;
     }
+    suspend_default_sigpipe();
     watched.has_arrived = true;
     (void)eventfd_write(watched.arrived, 1);
     // The last watch may have ended meanwhile.
     if (watched.watches > 0 || !watched.has_arrived.exchange(false))
       return;
+    restore_default_sigpipe();
   }
   // No node of this process waits for it, so it takes its usual course.
+  if (watched.earlier.sa_handler == SIG_DFL)
+    die_of_watched(watched.number);
   sigaction(watched.number, &watched.earlier, nullptr);
   (void)raise(watched.number);
 }
@@ -108,27 +221,18 @@ void handle_watched_signal(int number) {
 /// False: the signal is the program's own.
 bool add_signal_watch(watched_signal& watched, bool insists) {
   const std::lock_guard guard{watched_signals_mutex};
-  if (watched.process != getpid()) {
-    watched.arrived = make_event_descriptor();
-    watched.watches = 0;
-    watched.has_arrived = false;
-    first_signal_ns = 0;
-    watched.process = getpid();
-  }
-  const auto present = present_action(watched);
+  const auto present = present_action(watched.number);
   const bool is_installed = present.sa_handler == handle_watched_signal;
   if (!insists && (is_installed ? watched.earlier : present).sa_handler != SIG_DFL)
     return false;
   if (insists)
     watched.is_insisted_on = true;
   // A handler of the program that has replaced this one may call it, so it is not replaced in turn.
-  if (watched.watches++ > 0 || is_installed)
+  if ((watched.watches++ > 0 && present.sa_handler != SIG_DFL) || is_installed)
     return true;
   watched.earlier = present;
-  struct sigaction ours {};
-  ours.sa_handler = handle_watched_signal;
-  ours.sa_flags = SA_RESTART;
-  sigaction(watched.number, &ours, nullptr);
+  install_watch_handler(watched.number, handle_watched_signal);
+  watched.is_given_back = false;
   return true;
 }
 
@@ -139,14 +243,18 @@ void remove_signal_watch(watched_signal& watched) {
   watched.is_insisted_on = false;
   const bool has_arrived = watched.has_arrived.exchange(false);
   if (has_arrived)
-    net::flush_log(std::chrono::milliseconds{500});
+    net::flush_log(last_log_patience);
   // A handler that the program has installed since stays.
-  if (present_action(watched).sa_handler == handle_watched_signal)
+  if (present_action(watched.number).sa_handler == handle_watched_signal) {
+    watched.is_given_back = true;
     sigaction(watched.number, &watched.earlier, nullptr);
+  }
   if (!has_arrived)
     return;
-  if (const auto next = present_action(watched).sa_handler; next == SIG_DFL || next == SIG_IGN)
+  if (const auto next = present_action(watched.number).sa_handler;
+      next == SIG_DFL || next == SIG_IGN)
     die_of_watched(watched.number);
+  restore_default_sigpipe();
   eventfd_t ignored = 0;
   (void)eventfd_read(watched.arrived, &ignored);
   first_signal_ns = 0;
@@ -154,51 +262,101 @@ void remove_signal_watch(watched_signal& watched) {
   ::kill(getpid(), watched.number);
 }
 
-/// Returns the signal, or 0 if `stop` has become readable first.
-int await_watched_signal(const std::vector<watched_signal*>& taken, int stop) {
-  std::array<pollfd, 3> events{{{-1, POLLIN, 0}, {-1, POLLIN, 0}, {stop, POLLIN, 0}}};
-  for (std::size_t i = 0; i < taken.size(); ++i)
-    events.at(i).fd = taken[i]->arrived;
-  while (poll(events.data(), events.size(), -1) <= 0) {
-    // It was interrupted.
-  }
-  for (std::size_t i = 0; i < taken.size(); ++i)
-    if (events.at(i).revents != 0)
-      return taken[i]->number;
-  return 0;
-}
-
 } // namespace
 
-sigterm_watch::sigterm_watch(bool insists, std::function<void(int)> on_signal)
-    : stop_(make_event_descriptor()) {
-  std::vector<watched_signal*> taken;
+sigterm_watch::sigterm_watch(settings chosen)
+    : settings_(std::move(chosen)), wake_(make_event_descriptor()) {
+  bool is_counted = false;
   try {
-    for (auto* watched : {&watched_sigterm, &watched_sigint})
-      if (add_signal_watch(*watched, insists && watched == &watched_sigterm))
-        taken.push_back(watched);
-    if (taken.empty())
-      return;
+    {
+      const std::lock_guard guard{watched_signals_mutex};
+      prepare_process_for_watches();
+      watch_wake_descriptors().push_back(wake_);
+      auto& shared = watched_process_exit;
+      shared.patience = shared.watches++ == 0
+                          ? settings_.exit_patience
+                          : std::max(shared.patience.load(), settings_.exit_patience);
+      is_counted = true;
+    }
+    take_signals(settings_.insists);
     // It blocks all signals, so that a program that waits for them with `sigwait` gets them.
-    thread_ = net::quiet_thread([stop = stop_, taken, on_signal = std::move(on_signal)] {
-      if (const int number = await_watched_signal(taken, stop); number != 0)
-        on_signal(number);
-      for (auto* watched : taken)
-        remove_signal_watch(*watched);
+    thread_ = net::quiet_thread([this] {
+      await_stop();
+      finish();
     });
   } catch (const std::runtime_error&) {
-    for (auto* watched : taken)
-      remove_signal_watch(*watched);
-    close(stop_);
+    if (is_counted)
+      finish();
+    close(wake_);
     throw;
   }
 }
 
 sigterm_watch::~sigterm_watch() {
-  (void)eventfd_write(stop_, 1);
-  if (thread_.joinable())
-    thread_.join();
-  close(stop_);
+  is_ending_ = true;
+  (void)eventfd_write(wake_, 1);
+  thread_.join();
+  close(wake_);
+}
+
+void sigterm_watch::take_default_signals() {
+  if (getpid() != watching_process)
+    return;
+  const std::lock_guard guard{watched_signals_mutex};
+  for (const int wake : watch_wake_descriptors())
+    (void)eventfd_write(wake, 1);
+}
+
+void sigterm_watch::take_signals(bool insists) {
+  for (std::size_t i = 0; i < has_taken_.size(); ++i) {
+    auto& watched = *watched_stop_signals.at(i);
+    // A watch counts once.
+    if (add_signal_watch(watched, insists && watched.number == SIGTERM)
+        && std::exchange(has_taken_.at(i), true))
+      remove_signal_watch(watched);
+  }
+}
+
+void sigterm_watch::await_stop() {
+  while (true) {
+    std::array<pollfd, 4> events{{{-1, POLLIN, 0},
+                                  {-1, POLLIN, 0},
+                                  {watched_process_exit.called, POLLIN, 0},
+                                  {wake_, POLLIN, 0}}};
+    for (std::size_t i = 0; i < has_taken_.size(); ++i)
+      if (has_taken_.at(i))
+        events.at(i).fd = watched_stop_signals.at(i)->arrived;
+    if (poll(events.data(), events.size(), -1) <= 0)
+      continue;
+    for (std::size_t i = 0; i < has_taken_.size(); ++i) {
+      if (events.at(i).revents != 0) {
+        settings_.on_stop(watched_stop_signals.at(i)->number);
+        return;
+      }
+    }
+    if (const auto kind = watched_process_exit.kind.load(); kind != exit_kind::none) {
+      if (kind == exit_kind::drains)
+        settings_.on_stop(0);
+      else
+        settings_.on_late_exit();
+      net::flush_log(last_log_patience);
+      return;
+    }
+    eventfd_t ignored = 0;
+    (void)eventfd_read(wake_, &ignored);
+    if (is_ending_)
+      return;
+    take_signals(false);
+  }
+}
+
+void sigterm_watch::finish() {
+  for (std::size_t i = 0; i < has_taken_.size(); ++i)
+    if (has_taken_.at(i))
+      remove_signal_watch(*watched_stop_signals.at(i));
+  const std::lock_guard guard{watched_signals_mutex};
+  std::erase(watch_wake_descriptors(), wake_);
+  --watched_process_exit.watches;
 }
 
 } // namespace paxtor::actors

@@ -1,10 +1,15 @@
 // The drain of a node that stops, and the signal handler that begins it.
 
+#include <array>
 #include <atomic>
 #include <csignal>
+#include <cstdlib>
+#include <functional>
 #include <future>
+#include <optional>
 #include <stdexcept>
 #include <string>
+#include <thread>
 #include <utility>
 
 #include <sys/wait.h>
@@ -121,6 +126,41 @@ std::atomic<void (*)(int)> replaced_handler{nullptr};
 void chaining_handler(int number) {
   replaced_handler.load()(number);
   ++own_handler_calls;
+}
+
+/// Runs `body` on the main thread of a forked child. Returns the status as a shell gives it.
+int status_of_child(const std::function<void()>& body) {
+  const auto child = fork();
+  if (child == 0) {
+    body();
+    _exit(100);
+  }
+  int status = 0;
+  REQUIRE(waitpid(child, &status, 0) == child);
+  return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+}
+
+void write_to_closed_pipe() {
+  std::array<int, 2> ends{};
+  if (pipe(ends.data()) != 0 || close(ends[0]) != 0 || write(ends[1], "x", 1) != -1)
+    _exit(101);
+  close(ends[1]);
+}
+
+/// As an exit handler that prints: on a thread that does not block SIGPIPE.
+void print_to_closed_pipe(int /*number*/) {
+  sigset_t none;
+  sigemptyset(&none);
+  pthread_sigmask(SIG_SETMASK, &none, nullptr);
+  write_to_closed_pipe();
+}
+
+std::atomic<int> status_at_first_static{0};
+
+/// Calls `exit`. The first static that it destroys ends the process with `status_at_first_static`.
+void exit_and_report() {
+  (void)std::atexit([] { _exit(status_at_first_static); });
+  std::exit(102); // NOLINT(concurrency-mt-unsafe): that is what is tested
 }
 
 const auto moody_added = [] {
@@ -290,7 +330,7 @@ TEST_CASE("signals: the program's own handling stays its own") {
   SUBCASE("it ignores the signal, or has a handler") {
     for (const auto handler : {SIG_IGN, own_handler}) {
       const scoped_action own{SIGTERM, handler};
-      const paxtor::actors::sigterm_watch watch{false, count_stop};
+      const paxtor::actors::sigterm_watch watch{{.on_stop = count_stop}};
       CHECK((sigterm_handler() == handler));
       REQUIRE(raise(SIGTERM) == 0);
     }
@@ -298,11 +338,21 @@ TEST_CASE("signals: the program's own handling stays its own") {
   SUBCASE("it installs a handler later, which calls the one before") {
     const scoped_action usual{SIGTERM, SIG_DFL};
     {
-      const paxtor::actors::sigterm_watch watch{false, count_stop};
+      const paxtor::actors::sigterm_watch watch{{.on_stop = count_stop}};
       replaced_handler = std::signal(SIGTERM, chaining_handler);
       REQUIRE(raise(SIGTERM) == 0);
     }
     CHECK((sigterm_handler() == chaining_handler));
+  }
+  SUBCASE("that handler has SA_RESETHAND") {
+    const scoped_action usual{SIGTERM, SIG_DFL};
+    const paxtor::actors::sigterm_watch watch{{.on_stop = count_stop}};
+    replaced_handler = sigterm_handler();
+    struct sigaction once {};
+    once.sa_handler = chaining_handler;
+    once.sa_flags = static_cast<int>(SA_RESETHAND);
+    REQUIRE(sigaction(SIGTERM, &once, nullptr) == 0);
+    REQUIRE(raise(SIGTERM) == 0);
   }
   CHECK(own_handler_calls == 1);
   CHECK(stops == 0);
@@ -314,13 +364,95 @@ TEST_CASE("signals: the watch's thread takes none from a program that waits with
   sigset_t blocked;
   sigemptyset(&blocked);
   {
-    const paxtor::actors::sigterm_watch watch{
-      true, [&blocked](int) { pthread_sigmask(SIG_BLOCK, nullptr, &blocked); }};
+    const paxtor::actors::sigterm_watch watch{{.insists = true, .on_stop = [&blocked](int) {
+                                                 pthread_sigmask(SIG_BLOCK, nullptr, &blocked);
+                                               }}};
     REQUIRE(raise(SIGTERM) == 0);
   }
   CHECK(eventually([] { return own_handler_calls == 1; }));
   CHECK(sigismember(&blocked, SIGTERM) == 1);
   CHECK(sigismember(&blocked, SIGINT) == 1);
+}
+
+TEST_CASE("signals: SIGPIPE has its default action except during a drain") {
+  using paxtor::actors::sigterm_watch;
+  const scoped_action usual_pipe{SIGPIPE, SIG_DFL};
+  const scoped_action usual{SIGTERM, SIG_DFL};
+  CHECK(status_of_child([] {
+          const sigterm_watch watch{{.on_stop = print_to_closed_pipe}};
+          (void)raise(SIGTERM);
+        })
+        == 128 + SIGTERM);
+  CHECK(status_of_child([] {
+          const sigterm_watch watch{{}};
+          print_to_closed_pipe(0);
+        })
+        == 128 + SIGPIPE);
+  // The process lives on after this drain.
+  const scoped_action own{SIGTERM, own_handler};
+  own_handler_calls = 0;
+  for (const auto action : {SIG_DFL, SIG_IGN}) {
+    (void)std::signal(SIGPIPE, action);
+    {
+      const sigterm_watch watch{{.insists = true}};
+      REQUIRE(raise(SIGTERM) == 0);
+    }
+    CHECK((std::signal(SIGPIPE, SIG_DFL) == action));
+    REQUIRE(eventually([] { return own_handler_calls.exchange(0) == 1; }));
+  }
+}
+
+TEST_CASE("exit: the main thread waits for the drain before it destroys any static") {
+  using paxtor::actors::sigterm_watch;
+  const sigterm_watch::settings drains{
+    .on_stop = [](int number) { status_at_first_static = number == 0 ? 1 : 2; },
+    .exit_patience = 4 * patience};
+  SUBCASE("a plain call") {
+    CHECK(status_of_child([&] {
+            const sigterm_watch watch{drains};
+            exit_and_report();
+          })
+          == 1);
+  }
+  SUBCASE("in the program's own signal handler") {
+    const scoped_action own{SIGTERM, [](int) { exit_and_report(); }};
+    CHECK(status_of_child([&] {
+            const sigterm_watch watch{drains};
+            (void)raise(SIGTERM);
+          })
+          == 1);
+  }
+  SUBCASE("not for ever") {
+    CHECK(status_of_child([] {
+            const sigterm_watch watch{{.on_stop = [](int) { pause(); }, .exit_patience = 10ms}};
+            exit_and_report();
+          })
+          == 0);
+  }
+  SUBCASE("not in a forked child, nor at the end of a thread") {
+    {
+      std::optional<sigterm_watch> watch;
+      std::thread{[&] { watch.emplace(drains); }}.join();
+      CHECK(status_of_child(exit_and_report) == 0);
+    }
+    CHECK(status_at_first_static == 0);
+  }
+}
+
+TEST_CASE("serve: it takes a signal that the program has reset to its default action") {
+  const scoped_action usual{SIGTERM, SIG_DFL};
+  SUBCASE("the program had a handler at join") {
+    (void)std::signal(SIGTERM, own_handler);
+  }
+  SUBCASE("the node had taken the signal"){} {
+    nodes cluster{1};
+    const auto api = cluster[0].api;
+    (void)std::signal(SIGTERM, SIG_DFL);
+    const auto served = std::async(std::launch::async, [api] { api.serve(); });
+    CHECK(eventually([] { return sigterm_handler() != SIG_DFL; }));
+    api.leave();
+  }
+  CHECK((sigterm_handler() == SIG_DFL));
 }
 
 TEST_CASE("serve: it returns when the node has left, and not before") {

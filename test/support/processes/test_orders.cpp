@@ -10,12 +10,15 @@
 ///   {"op":"get","id":9,"bucket":"b","key":"k"}     -> {"id":9,"value":..}, null: no such entry
 ///   {"op":"bank","id":13,"account":"alice"}        -> {"id":13,"value":{...}}; see bank.hpp
 ///   {"op":"mailbox","id":14,"key":"a"}             -> {"id":14,"value":{...}}; see mailbox.hpp
+///   {"op":"exit","on_main_thread":true}            -> no answer; it calls exit(3)
 
 #include "test/support/processes/test_orders.hpp"
 
+#include <cstdlib>
 #include <map>
 #include <memory>
 #include <optional>
+#include <thread>
 
 #include <CLI/CLI.hpp>
 
@@ -105,6 +108,12 @@ public:
       sys.spawn(incrementer, counter, order);
     } else if (op == "stamp") {
       say({{"id", order["id"]}, {"ok", stamp_until_death(order["file"].get<std::string>())}});
+    } else if (op == "exit") {
+      // NOLINTNEXTLINE(concurrency-mt-unsafe): that is what the order tests
+      const auto end_process = [] { std::exit(3); };
+      if (order["on_main_thread"].get<bool>())
+        end_process();
+      std::thread{end_process}.join();
     } else if (op == "get") {
       sys.spawn(getter, node_.api(), order);
     } else if (op == "bank") {

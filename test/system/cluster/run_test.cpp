@@ -503,6 +503,28 @@ TEST_CASE("run: the strict lock of a killed paxtor lock is freed") {
   CHECK(holder->wait(in_time) == 128 + SIGKILL);
 }
 
+TEST_CASE("run: without an init, SIGTERM ends a program that still waits in join") {
+  if (!has_namespaces())
+    return;
+  const marked mark;
+  paxtor::tools::address_book addresses;
+  const auto outside = mark.launch({.program = PAXTOR_BENCH,
+                                    .command = "demo-node",
+                                    .name = "inside",
+                                    .voters = addresses.voters({"absent"}),
+                                    .flags = {"--join-timeout", "10min"},
+                                    .wrapper = in_namespace()});
+  const auto children = "task/" + std::to_string(outside->pid()) + "/children";
+  REQUIRE(eventually(in_time, [&] { return !proc_line(outside->pid(), children).empty(); }));
+  const auto first = first_child_of(outside->pid());
+  // The kernel drops each signal that comes before `join`.
+  CHECK(eventually(in_time, [&] {
+    ::kill(first, SIGTERM);
+    return outside->wait(100ms).has_value();
+  }));
+  CHECK(outside->wait(in_time) == 128 + SIGTERM);
+}
+
 TEST_CASE("run: SIGTERM drains a node, and a second one ends it at once") {
   if (!has_namespaces())
     return;

@@ -114,6 +114,32 @@ TEST_CASE("SIGTERM: with no option, it and Ctrl-C make a program drain and leave
   }
 }
 
+TEST_CASE("SIGTERM: Ctrl-C terminates paxtor node after its drain, so that a shell's loop ends") {
+  small_cluster cluster;
+  const auto only = cluster.host("only", "node", "0s", "info");
+  REQUIRE(cluster.increment()["node"] == "only");
+  only->signal(SIGINT);
+  CHECK(only->wait(in_time) == 128 + SIGINT);
+  CHECK(contains(only->read_errors(in_time), "asked to end: drain"));
+  CHECK(cluster.member("only").is_null());
+}
+
+TEST_CASE("exit: on the main thread it drains the node, and elsewhere it logs the loss") {
+  small_cluster cluster;
+  for (const bool on_main_thread : {true, false}) {
+    CAPTURE(on_main_thread);
+    const auto only = cluster.host("only", "demo-node", "0s", "info");
+    REQUIRE(cluster.increment()["node"] == "only");
+    only->write_json({{"op", "exit"}, {"on_main_thread", on_main_thread}});
+    CHECK(only->wait(in_time) == 3);
+    const auto log = only->read_errors(in_time);
+    INFO(log);
+    CHECK(contains(log, "asked to end: drain") == on_main_thread);
+    CHECK(contains(log, "left the cluster") == on_main_thread);
+    CHECK(contains(log, "skips the drain") != on_main_thread);
+  }
+}
+
 TEST_CASE("SIGTERM: a node leaves at the end of the grace period, and says what it kills") {
   small_cluster cluster;
   for (const auto& kind : program_kinds) {
