@@ -163,13 +163,14 @@ caf::behavior durable_core::make_behavior() {
   if (!postpones_function())
     run_function();
   end_start(actors::request_timer::moment{instance_->start_began().time_since_epoch()});
-  after_message();
+  after_message(true);
   return intercepted_handlers();
 }
 
 void durable_core::run_function() {
   handlers_ = std::exchange(setup_.make_behavior, nullptr)(self_);
   catch_all_ = catch_all::unknown;
+  after_callback();
   turns_.on_started(alarm_handlers_.contains({}));
 }
 
@@ -196,15 +197,14 @@ actors::request_times durable_core::end_start(actors::request_timer::moment bega
 
 caf::behavior durable_core::intercepted_handlers() {
   auto on_any_message = [this, own = own_handlers()](net::handler_call& call) mutable {
-    before_message();
     if (self_->current_message_id().is_request() || !call.invoke(own))
       on_message(call);
-    after_message();
+    after_message(call.outcome == net::handler_call::status::handled);
   };
   return net::intercept(handlers_, std::move(on_any_message), [this] { on_timeout(); });
 }
 
-void durable_core::after_message() {
+void durable_core::after_message(bool is_handled) {
   if (!fatal_ && has_waiters())
     with_waiters(&session::waiting_calls::after_turn);
   if (fatal_)
@@ -221,6 +221,8 @@ void durable_core::after_message() {
   if (turns_.wants_settle())
     settle_soon();
   catch_up_if_due();
+  if (is_handled)
+    self_->note_handled();
 }
 
 void durable_core::quit(caf::error reason) {
@@ -234,7 +236,9 @@ void durable_core::quit(caf::error reason) {
 
 void durable_core::on_exit() {
   break_promises(net::ended_before_save());
-  before_message();
+  // A callback may have changed the struct, delivered a promise, and thrown.
+  if (promises_.has_replies())
+    turns_.notice_edit();
   for (const auto& last : promises_.end(!has_had_fatal_turn_ && !turns_.hold_reply()))
     last.send();
   // These may hold handles.

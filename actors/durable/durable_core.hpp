@@ -65,6 +65,8 @@ public:
   /// ERRORS: throws actors::unreadable_state.
   void load_value(void* state, const direct_codec* codec, image_walker walk);
   [[nodiscard]] caf::behavior make_behavior();
+  /// Ends the user's code that is no turn: the actor's function, or whatever CAF itself calls.
+  void after_callback();
   void on_exit();
 
   // The calls of durable_actor.
@@ -182,7 +184,8 @@ private:
   /// Returns the time that the start has taken.
   actors::request_times end_start(actors::request_timer::moment began);
   /// Ends each message: throws what has made a turn fatal, and sees that `settle` follows.
-  void after_message();
+  /// Unless it `is_handled`, CAF goes on to its other handlers.
+  void after_message(bool is_handled);
   /// Makes sure that `settle` runs after the current handler.
   void settle_soon();
   void settle();
@@ -218,8 +221,6 @@ private:
   /// The struct's bytes in this program's schema, without unknown data. They begin with the reason
   /// if it cannot be saved.
   [[nodiscard]] blob fingerprint(bool omits_default) const;
-  /// Code outside a turn, such as a monitor's, may have changed the struct and delivered a promise.
-  void before_message();
 
   [[nodiscard]] bool has_unannounced_edit() override;
 

@@ -114,9 +114,11 @@ bool durable_core::has_unannounced_edit() {
   return false;
 }
 
-void durable_core::before_message() {
-  if (promises_.has_replies())
-    turns_.notice_edit();
+void durable_core::after_callback() {
+  const auto earlier_changes = turns_.changes();
+  turns_.notice_edit();
+  if (turns_.changes() != earlier_changes)
+    settle_soon();
 }
 
 } // namespace paxtor::detail

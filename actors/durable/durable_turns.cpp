@@ -239,7 +239,6 @@ void durable_core::on_response(net::handler_call& call, caf::behavior& handlers,
       return caught("in a .then");
     }
   };
-  before_message();
   const bool is_late = erasures != erasures_;
   turns_.on_response([&]() -> session::turn_result {
     auto failure = run_timed("a response", std::cref(handler));
@@ -252,7 +251,7 @@ void durable_core::on_response(net::handler_call& call, caf::behavior& handlers,
   });
   if (!net::awaits_replies(*self_))
     settle_soon();
-  after_message();
+  after_message(call.outcome == net::handler_call::status::handled);
 }
 
 void durable_core::on_timeout() {
@@ -264,9 +263,8 @@ void durable_core::on_timeout() {
       return caught({});
     }
   };
-  before_message();
   turns_.on_timeout([&] { return run_timed("a timeout", handler); });
-  after_message();
+  after_message(true);
 }
 
 session::turn_result durable_core::run_alarm(const session::named_alarm& alarm) {

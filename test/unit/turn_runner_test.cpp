@@ -120,12 +120,14 @@ TEST_CASE("C16: an unannounced edit holds back the reply, the action and the exi
   SUBCASE("an action from outside a turn") {
     w.append_unannounced("new");
     w.after_save([] { return turn_result{}; });
+    w.turns->notice_edit();
     w.turns->settle();
     CHECK(w.actions.size() == 1);
   }
   SUBCASE("the exit") {
-    w.append_unannounced("new");
     w.turns->close({}, 1s, false);
+    w.append_unannounced("new");
+    w.turns->notice_edit();
     CHECK_FALSE(w.turns->may_exit(time_point{} + 1h));
   }
   w.save_all();

@@ -35,7 +35,7 @@ std::optional<wall_time> time_of_alarm(std::uint64_t due_ms) {
 } // namespace
 
 durable_actor::durable_actor(caf::actor_config& cfg, detail::durable_setup setup)
-    : caf::event_based_actor(cfg) {
+    : callback_actor(cfg) {
   auto instance = actors::find_instance(ctrl());
   const auto start = instance ? instance->take_durable_start() : nullptr;
   if (!start)
@@ -53,6 +53,10 @@ void durable_actor::load_value(void* state, const detail::direct_codec* codec,
 
 caf::behavior durable_actor::make_behavior() {
   return core_->make_behavior();
+}
+
+void durable_actor::after_callback() {
+  core_->after_callback();
 }
 
 void durable_actor::on_exit() {

@@ -25,6 +25,7 @@
 #include <nlohmann/json.hpp>
 
 #include <paxtor/config.hpp>
+#include <paxtor/detail/callback_actor.hpp>
 #include <paxtor/detail/field_cbor.hpp>
 #include <paxtor/detail/field_enums.hpp>
 #include <paxtor/detail/field_image.hpp>
@@ -163,7 +164,7 @@ struct durable_setup {
 /// undoes nothing. A save that the cluster refuses ends the actor, and the callers that wait hear
 /// `full` or `invalid`. The calls for maps, named alarms, the tag, durable messages and jobs throw
 /// `state_error`.
-class durable_actor : public caf::event_based_actor {
+class durable_actor : public detail::callback_actor {
 public:
   ~durable_actor() override;
   durable_actor(const durable_actor&) = delete;
@@ -328,6 +329,7 @@ private:
   friend struct durable_class;
 
   caf::behavior make_behavior() final;
+  void after_callback() final;
   void set_alarm_to(wall_time due);
   void set_alarm_to(const std::string& kind, const std::string& id, wall_time due);
 

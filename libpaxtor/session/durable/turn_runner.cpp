@@ -38,8 +38,6 @@ result<blob> answer_to_keep(answer_use use, const message_answer& answer) {
 } // namespace
 
 turn_runner::turn_scope::turn_scope(turn_runner& runner) : runner_(&runner) {
-  if (!runner_->new_actions_.empty())
-    runner_->notice_edit();
   runner_->instance_.end_turn();
 }
 
@@ -594,9 +592,6 @@ void turn_runner::on_save_failed(errc code, const std::string& why) {
 void turn_runner::close(time_point now, duration patience, bool was_asked) {
   if (!is_running())
     return;
-  // A turn that closes is checked at its end.
-  if (!turn_)
-    notice_edit();
   phase_ = closing{was_asked ? now + patience : time_point{},
                    now + std::min<duration>(last_sends, patience),
                    now + std::min<duration>(last_sends_after_erase, patience)};

@@ -49,8 +49,8 @@ public:
   [[nodiscard]] bool is_not_yet() const { return turn_ && turn_->is_not_yet; }
   /// Call it before the value changes.
   void on_edit();
-  /// Takes a change without `on_edit` for an edit. Each turn ends with this. Call it between turns
-  /// if other code may have made a reply.
+  /// Takes a change without `on_edit` for an edit. Each turn ends with this. Call it after the
+  /// user's code that is no turn.
   void notice_edit();
   /// Call it before the value is reset. It erases the maps, the alarms and the tag.
   void on_erase();
