@@ -16,6 +16,7 @@
 #include <paxtor/error.hpp>
 
 #include "actors/common/boot_clock.hpp"
+#include "libpaxtor/base/cbor.hpp"
 #include "net/caf/bytes/user_content.hpp"
 #include "net/caf/runtime/atoms.hpp"
 #include "net/caf/runtime/error_marks.hpp"
@@ -433,6 +434,12 @@ result<blob> durable_core::encode_value() {
   return bytes;
 }
 
+bool durable_core::is_default(const nlohmann::json& value) const {
+  const auto bytes = encode_cbor(value);
+  const auto initial = encode_cbor(self_->default_json());
+  return bytes && initial && *bytes == *initial;
+}
+
 result<blob> durable_core::encode_struct(bool omits_default) {
   const auto format = format_of_struct();
   if (auto why = format.check_enums(self_->state_enum_check(), struct_); !why.empty())
@@ -444,7 +451,7 @@ result<blob> durable_core::encode_struct(bool omits_default) {
     auto value = self_->state_to_json();
     if (auto why = format.check_enums(enums); !why.empty())
       return problem{std::move(why)};
-    if (omits_default && value == self_->default_json())
+    if (omits_default && is_default(value))
       return blob{};
     return format.encode(std::move(value), unknown_);
   } catch (...) {

@@ -197,6 +197,8 @@ private:
   /// Throws what `from_json` or `upgrade` throws.
   void decode_value(const blob& encoded, std::uint64_t schema);
   [[nodiscard]] actors::value_format format_of_struct() const;
+  /// By their bytes, because JSON takes -0.0 for 0.0, and 1.0 for 1.
+  [[nodiscard]] bool is_default(const nlohmann::json& value) const;
   /// With `omits_default`, the default value has no bytes.
   [[nodiscard]] result<blob> encode_struct(bool omits_default);
   /// CAF destroys an actor only with its last handle, which a timer may hold for hours. This runs

@@ -65,7 +65,7 @@ blob durable_core::fingerprint(bool omits_default) const {
   try {
     if (!bytes) {
       auto value = self_->state_to_json();
-      if (omits_default && value == self_->default_json())
+      if (omits_default && is_default(value))
         bytes.emplace();
       else if (auto encoded = encode_cbor(std::move(value)))
         bytes.emplace(encoded.take());

@@ -56,15 +56,15 @@ std::optional<blob> value_format::encode_directly(const void* value, bool omits_
     return std::nullopt;
   if (omits_default) {
     const auto initial = detail::cbor_writer::write(direct->put_default, nullptr);
-    if (!initial || !initial->compares_as_bytes || !written->compares_as_bytes)
+    if (!initial)
       return std::nullopt;
     if (initial->bytes == written->bytes)
       return blob{};
   }
   blob bytes{std::move(written->bytes)};
   // The reader takes whatever the writer has made by itself. Only a field with a tree of its own
-  // runs a conversion that may fail, and a value with such a field never compares as bytes.
-  if (verifies && !written->compares_as_bytes
+  // runs a conversion that may fail.
+  if (verifies && written->has_tree
       && !decode_directly(bytes, options.schema, direct->take_and_drop, nullptr))
     return std::nullopt;
   return bytes;

@@ -37,7 +37,7 @@ struct value_format {
   /// True also means that the bytes have no unknown data. `take` gets `value`.
   [[nodiscard]] bool decode_directly(const blob& bytes, std::uint64_t saved_schema,
                                      detail::cbor_taker take, void* value) const;
-  /// With `omits_default`, a value that is equal to its type's default has no bytes.
+  /// With `omits_default`, a value with the bytes of its type's default has none.
   [[nodiscard]] std::optional<blob> encode_directly(const void* value, bool omits_default) const;
 
   /// Returns the value in the schema of the options. These two throw if they cannot.

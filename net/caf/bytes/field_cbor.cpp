@@ -89,8 +89,6 @@ void cbor_writer::put_unsigned(std::uint64_t value) {
 
 void cbor_writer::put_float(double value) {
   auto& out = output_.bytes;
-  if (std::isnan(value) || (value == 0 && std::signbit(value)))
-    output_.compares_as_bytes = false;
   if (!std::isfinite(value)) {
     const auto infinity = value > 0 ? half_infinity : half_minus_infinity;
     out += cbor_half;
@@ -126,7 +124,7 @@ void cbor_writer::put_tree(const void* value, json_writer convert) {
     return;
   nlohmann::json tree;
   convert(tree, value);
-  output_.compares_as_bytes = false;
+  output_.has_tree = true;
   ok_ = append_cbor(std::move(tree), max_state_depth - depth_, output_.bytes);
 }
 

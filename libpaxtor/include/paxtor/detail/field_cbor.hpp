@@ -54,9 +54,8 @@ class cbor_writer {
 public:
   struct output {
     std::string bytes;
-    /// If this holds for two values, their trees are equal if and only if their bytes are. It does
-    /// not hold for NaN, for -0, and for fields that have a tree of their own.
-    bool compares_as_bytes = true;
+    /// A field has a tree of its own.
+    bool has_tree = false;
   };
 
   /// nullopt: `put` is null or throws, or the value is too deep.
