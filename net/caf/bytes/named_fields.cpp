@@ -22,11 +22,33 @@ enum_watch::~enum_watch() {
   innermost_enum_watch = outer_;
 }
 
-void enum_watch::note(const char* type, std::int64_t value) {
+void enum_watch::note_text(const std::string& why) {
   for (const auto* watch = innermost_enum_watch; watch != nullptr; watch = watch->outer_)
     if (watch->why_.empty())
-      watch->why_ = "the value " + std::to_string(value) + " of the enum " + type
-                    + " would be read as its first value: list it in NLOHMANN_JSON_SERIALIZE_ENUM";
+      watch->why_ = why;
+}
+
+void enum_watch::note(const char* type, std::int64_t value) {
+  if (innermost_enum_watch != nullptr)
+    note_text("the value " + std::to_string(value) + " of the enum " + type
+              + " would be read as its first value: list it in NLOHMANN_JSON_SERIALIZE_ENUM");
+}
+
+void enum_watch::run_check(enum_check check, const void* value) {
+  if (innermost_enum_watch == nullptr)
+    return;
+  // The check also converts members that are not saved, and no watch may hear of those.
+  const auto* const watch = std::exchange(innermost_enum_watch, nullptr);
+  std::string why;
+  try {
+    check(value);
+  } catch (const std::exception& error) {
+    why = error.what();
+  } catch (...) {
+    why = "the conversion of an enum has thrown";
+  }
+  innermost_enum_watch = watch;
+  note_text(why);
 }
 
 void begin_fields(nlohmann::json& object) {

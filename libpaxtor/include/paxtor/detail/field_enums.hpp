@@ -4,7 +4,7 @@
 /// NLOHMANN_JSON_SERIALIZE_ENUM writes a value that it does not list as its first one. The JSON
 /// shows no trace of that. So this header defines the macro again, with the same conversions, and
 /// lets it report such a value. For an enum that was declared before this header, it also looks for
-/// such values in the C++ object itself.
+/// such values in the C++ object itself, and in each field that nlohmann's struct macros write.
 
 #include <array>
 #include <cstddef>
@@ -44,8 +44,12 @@ public:
   /// Empty if there was none.
   [[nodiscard]] const std::string& why() const { return why_; }
   static void note(const char* type, std::int64_t value);
+  /// Notes what `check` throws. It is spared if nobody watches.
+  static void run_check(enum_check check, const void* value);
 
 private:
+  static void note_text(const std::string& why);
+
   const enum_watch* outer_;
   mutable std::string why_;
 };
@@ -109,16 +113,23 @@ struct part_lister {
   }
 };
 
+/// Its NLOHMANN_JSON_SERIALIZE_ENUM is the one of this header.
+template <class Enum>
+concept tells_enum_watch = requires(Enum value) {
+  paxtor_tells_enum_watch(value);
+};
+
 /// Spares the search the parts that cannot have such an enum. It stops at `Depth` 0, because a type
-/// may contain itself.
-template <int Depth>
+/// may contain itself. With `OnlySilent`, an enum that tells the watch itself does not count.
+template <int Depth, bool OnlySilent = false>
 struct enum_finder {
   template <class Field>
   static constexpr bool finds() {
     using T = std::remove_cvref_t<Field>;
-    using inner = enum_finder<Depth - 1>;
+    using inner = enum_finder<Depth - 1, OnlySilent>;
     if constexpr (std::is_enum_v<T>)
-      return json_convertible<T> && !json_probe::has_default_conversion<T>();
+      return json_convertible<T> && !json_probe::has_default_conversion<T>()
+             && !(OnlySilent && tells_enum_watch<T>);
     else if constexpr (std::is_array_v<T>)
       return finds<std::remove_extent_t<T>>();
     else if constexpr (!is_complete_class<T>)
@@ -272,11 +283,24 @@ constexpr enum_check enum_check_of() {
     return nullptr;
 }
 
+template <class T>
+void watch_field([[maybe_unused]] const T& field) {
+  if constexpr (enum_finder<8, true>::finds<T>())
+    enum_watch::run_check(enum_check_of<T>(), std::addressof(field));
+}
+
 } // namespace paxtor::detail
 
 // NOLINTBEGIN(bugprone-macro-parentheses, *-avoid-c-arrays): as in nlohmann's own.
+#undef NLOHMANN_JSON_TO
+#define NLOHMANN_JSON_TO(field)                                                                    \
+  nlohmann_json_j[#field] = nlohmann_json_t.field;                                                 \
+  ::paxtor::detail::watch_field(nlohmann_json_t.field);
+
 #undef NLOHMANN_JSON_SERIALIZE_ENUM
 #define NLOHMANN_JSON_SERIALIZE_ENUM(type, ...)                                                    \
+  template <class = void>                                                                          \
+  void paxtor_tells_enum_watch(type) {}                                                            \
   template <class BasicJsonType>                                                                   \
   inline void to_json(BasicJsonType& paxtor_json, const type& paxtor_value) {                      \
     static_assert(std::is_enum_v<type>, #type " must be an enum!");                                \
