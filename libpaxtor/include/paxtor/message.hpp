@@ -53,6 +53,9 @@ struct paxtor_global_scope;
       __VA_OPT__(NLOHMANN_JSON_PASTE(PAXTOR_VISIT_FIELD, __VA_ARGS__))                             \
     }                                                                                              \
   };                                                                                               \
+  static_assert(!paxtor::detail::has_name_twice(                                                   \
+                  {__VA_OPT__(NLOHMANN_JSON_PASTE(PAXTOR_NAME_FIELD, __VA_ARGS__))}),              \
+                type_text " lists a field twice");                                                 \
   static_assert(!paxtor::detail::has_unlisted_field<::type, wants_all>(),                          \
                 type_text " has a field that would be neither sent nor saved: list it, or write "  \
                           "PAXTOR_PARTIAL_MESSAGE if you mean that");                              \
@@ -63,6 +66,7 @@ struct paxtor_global_scope;
     paxtor::detail::register_named<::type, wants_all>();
 
 #define PAXTOR_COUNT_FIELD(field) +1
+#define PAXTOR_NAME_FIELD(field) #field,
 #define PAXTOR_FIND_FIELD(field) || PaxtorFinder::template finds<decltype(PaxtorStruct::field)>()
 #define PAXTOR_VISIT_FIELD(field) visit(#field, value.field);
 // NOLINTEND(bugprone-macro-parentheses)

@@ -5,6 +5,7 @@
 /// file that sees the struct compiles these templates, so they leave the work to the library.
 
 #include <cstdint>
+#include <initializer_list>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -47,6 +48,14 @@ caf::error pack_named(const T& value, std::string& bytes) {
 template <class T>
 caf::error unpack_named(const std::string& bytes, T& value) {
   return unpack_fields(bytes, &value, take_from_cbor<T>, named_json<T>::read);
+}
+
+constexpr bool has_name_twice(std::initializer_list<std::string_view> names) {
+  for (const auto* name = names.begin(); name != names.end(); ++name)
+    for (const auto* earlier = names.begin(); earlier != name; ++earlier)
+      if (*earlier == *name)
+        return true;
+  return false;
 }
 
 /// The count is spared for a struct that leaves out fields on purpose.
