@@ -61,6 +61,36 @@ inline void from_json(const nlohmann::json& in, std::unique_ptr<coat>& owned) {
   owned = std::make_unique<coat>(in.get<coat>());
 }
 
+/// It converts as with nlohmann's own macro, which reports nothing.
+enum class finish : std::uint8_t { matt, gloss, satin };
+inline void to_json(nlohmann::json& out, finish kind) {
+  out = kind == finish::gloss ? "gloss" : "matt";
+}
+inline void from_json(const nlohmann::json& in, finish& kind) {
+  kind = in == "gloss" ? finish::gloss : finish::matt;
+}
+
+struct varnish {
+  finish kind = finish::matt;
+  finish unsaved = finish::matt;
+};
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(varnish, kind)
+
+/// Only its macro names its members.
+class table {
+public:
+  table() = default;
+  table(finish top, varnish leg, finish unsaved) : top_(top), legs_{leg}, unsaved_(unsaved) {}
+
+  [[nodiscard]] finish unsaved() const { return unsaved_; }
+  NLOHMANN_DEFINE_TYPE_INTRUSIVE_WITH_DEFAULT(table, top_, legs_)
+
+private:
+  finish top_ = finish::matt;
+  std::vector<varnish> legs_;
+  finish unsaved_ = finish::matt;
+};
+
 struct house {
   color door = color::red;
   std::map<int, std::vector<coat>> walls{};
@@ -70,21 +100,31 @@ struct house {
   std::unordered_set<std::string> guests{};
   shed annex{};
   primed fence{};
+  table desk{};
   int unsaved = 0;
   shed planned{};
   color draft = color::red;
   std::map<std::string, std::vector<coat>> drafts{};
 };
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(house, door, walls, done, code, area, guests, annex,
-                                                fence)
+                                                fence, desk)
 
 struct can {
   std::optional<color> paint{};
   shed store{};
 };
 
+struct sample {
+  double real = 0;
+  nlohmann::json any = 1;
+};
+
+struct tree_sample : sample {};
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(tree_sample, real, any)
+
 } // namespace saved_value_test
 
+PAXTOR_MESSAGE(saved_value_test::sample, real, any)
 PAXTOR_MESSAGE(saved_value_test::can, paint, store)
 
 namespace saved_value_test {
@@ -122,6 +162,7 @@ struct with_all_kinds {
 static_assert(!detail::has_visitable_members<with_uncounted>());
 static_assert(!detail::has_visitable_members<with_union>());
 static_assert(!detail::has_visitable_members<with_base>());
+static_assert(!detail::enum_finder<8, true>::finds<coat>());
 static_assert(detail::enum_check_of<std::map<int, number>>() == nullptr);
 
 caf::behavior painter(paxtor::durable<house>* self) {
@@ -148,6 +189,12 @@ caf::behavior painter(paxtor::durable<house>* self) {
     else if (place == "hidden in a message")
       self->send_durably(paxtor::cluster::of(self->system()).name("other", "painter"),
                          can{.store = shed{paint}});
+    else if (place == "class")
+      self->edit().desk = table{static_cast<finish>(value), {}, {}};
+    else if (place == "class with a list")
+      self->edit().desk = table{{}, {static_cast<finish>(value)}, {}};
+    else if (place == "class and unsaved")
+      self->edit().desk = table{{}, {.unsaved = finish::satin}, finish::satin};
     else if (place == "row")
       self->map<int, color>("colors").put(1, paint);
     else if (place == "named row")
@@ -160,7 +207,18 @@ caf::behavior painter(paxtor::durable<house>* self) {
   }};
 }
 
+template <class State>
+caf::behavior keeper(paxtor::durable<State>* self) {
+  return {[self](const std::string& change) {
+    self->edit() = nlohmann::json::parse(change).get<State>();
+    return nlohmann::json(self->state()).dump();
+  }};
+}
+
 void configure_painter(caf::actor_system_config& config, paxtor::node_options& /*options*/) {
+  paxtor::add_durable_type(config, "real", keeper<double>);
+  paxtor::add_durable_type(config, "named", keeper<sample>);
+  paxtor::add_durable_type(config, "tree", keeper<tree_sample>);
   paxtor::add_durable_type(config, "painter", painter);
 }
 
@@ -189,6 +247,46 @@ TEST_CASE("saved value: one that would load as another is refused") {
   CHECK(node.request<int>(it, std::string{"all that is sound"}, 1) == 1);
   CHECK(node.request<int>(it, std::string{"drafts"}, 2) == 2);
   CHECK(node.request<int>(it, std::string{"hidden and unsaved"}, 2) == 2);
+}
+
+TEST_CASE("saved value: a class's macro finds an enum that reports nothing") {
+  paxtor::testing::test_cluster cluster{{.nodes = 1, .configure = configure_painter}};
+  auto& node = cluster.node("n1");
+  const auto it = node.cluster().name("it", "painter");
+  for (const std::string place : {"class", "class with a list"}) {
+    CAPTURE(place);
+    const auto refused = node.request<int>(it, place, 2);
+    REQUIRE_FALSE(refused);
+    CHECK(paxtor::describe(refused.error()).find("the value 2 of an enum is written as \"matt\"")
+          != std::string::npos);
+    CHECK(node.request<int>(it, place, 1) == 1);
+  }
+  CHECK(node.request<int>(it, std::string{"class and unsaved"}, 2) == 2);
+}
+
+TEST_CASE("saved value: only the very bytes of the default are not stored") {
+  paxtor::testing::test_cluster cluster{{.voters = 1, .nodes = 1, .configure = configure_painter}};
+  auto& node = cluster.node("n1");
+  const auto is_stored = [&](const std::string& type, const std::string& change) {
+    const caf::scoped_actor self{node.system()};
+    const auto count = [&] {
+      const auto page = test::wait<paxtor::state_list>(
+        node.cluster().list_states(self, paxtor::state_kind::singleton));
+      REQUIRE(page.ok());
+      return page.value.states.size();
+    };
+    const auto before = count();
+    REQUIRE(node.request<std::string>(node.cluster().name(type + change, type), change));
+    return count() > before;
+  };
+  CHECK(is_stored("real", "-0.0"));
+  CHECK_FALSE(is_stored("real", "0.0"));
+  for (const std::string type : {"named", "tree"}) {
+    CAPTURE(type);
+    CHECK(is_stored(type, R"({"real":-0.0})"));
+    CHECK(is_stored(type, R"({"any":1.0})"));
+    CHECK_FALSE(is_stored(type, R"({"any":1,"real":0.0})"));
+  }
 }
 
 TEST_CASE("saved value: a JSON reply with an enum value that has no name is refused") {

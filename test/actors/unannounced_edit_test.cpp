@@ -20,6 +20,10 @@
 
 #include "test/actors/nodes.hpp"
 
+#if CAF_VERSION_MAJOR >= 1
+#include <caf/scheduled_actor/flow.hpp>
+#endif
+
 namespace unannounced_edit_test {
 
 std::atomic<int> conversions = 0;
@@ -76,10 +80,46 @@ namespace {
 
 namespace detail = paxtor::detail;
 
+/// Has CAF call `code` once, outside of the behavior.
+void call_back(caf::event_based_actor* self, const std::string& way,
+               const std::function<void()>& code) {
+  if (way == "down") {
+    self->set_down_handler([code](caf::down_msg&) { code(); });
+    self->monitor(self->spawn([] {}));
+  } else if (way == "error") {
+    self->set_error_handler([code](caf::error&) { code(); });
+    caf::anon_send(self, caf::make_error(caf::sec::runtime_error));
+  } else if (way == "exit") {
+    self->set_exit_handler([self, code](caf::exit_msg&) {
+      code();
+      self->set_exit_handler(nullptr);
+    });
+    caf::anon_send_exit(self, caf::exit_reason::user_shutdown);
+  }
+#if CAF_VERSION_MAJOR >= 1
+  if (way == "timer")
+    self->run_delayed(std::chrono::milliseconds{1}, code);
+  else if (way == "monitor")
+    self->monitor(self->spawn([] {}), [code](const caf::error&) { code(); });
+  else if (way == "idle")
+    self->set_idle_handler(std::chrono::milliseconds{1}, caf::weak_ref, caf::once, code);
+  else if (way == "flow")
+    self->make_observable().just(1).for_each([code](int) { code(); });
+#endif
+}
+
 template <class State>
 caf::behavior tally(paxtor::durable<State>* self) {
   const auto kept = std::make_shared<State*>();
+  if (self->key().template as<std::string>() == "adds at its start")
+    ++self->state().count;
   return {[self, kept](const std::string& order) -> caf::result<int> {
+    if (order.starts_with("later add: "))
+      call_back(self, order.substr(11), [self] { ++self->state().count; });
+    if (order.starts_with("later cache: "))
+      call_back(self, order.substr(13), [self] { ++self->state().cache; });
+    if (order == "read cache")
+      return int{self->state().cache};
     if (order == "keep")
       *kept = &self->edit();
     if (order.starts_with("erase"))
@@ -150,6 +190,34 @@ TEST_CASE_TEMPLATE("unannounced edit: it is saved, or undone", State, named, opa
   CHECK(it.ask("keep") == 2);
   CHECK(it.ask("erase, then by reference") == 1);
   CHECK(it.read_after_crash() == 1);
+}
+
+TEST_CASE_TEMPLATE("unannounced edit: that of a callback is saved", State, named, opaque) {
+  std::vector<std::string> ways{"down", "error", "exit"};
+#if CAF_VERSION_MAJOR >= 1
+  ways.insert(ways.end(), {"timer", "monitor", "idle", "flow"});
+#endif
+  world<State> it;
+  for (const auto& way : ways) {
+    CAPTURE(way);
+    CHECK(it.ask("later add: " + way) == 0);
+    // From the voters, so that no message causes the save.
+    it.cluster.wait_until("it is stored", [&] { return it.is_stored(); });
+    CHECK(it.ask("read and throw") == -1);
+    CHECK(it.ask("read") == 1);
+    CHECK(it.ask("erase") == 0);
+    REQUIRE_FALSE(it.is_stored());
+  }
+  CHECK(it.ask("later cache: down") == 0);
+  it.cluster.wait_until("it has run", [&] { return it.ask("read cache") == 1; });
+  CHECK_FALSE(it.is_stored());
+}
+
+TEST_CASE("unannounced edit: that of the actor's function is not undone") {
+  world<named> it;
+  it.handle = it.caller.cluster().name("adds at its start", "tally");
+  CHECK(it.ask("read and throw") == -1);
+  CHECK(it.ask("read") == 1);
 }
 
 TEST_CASE("unannounced edit: it is saved if the type is not transactional") {

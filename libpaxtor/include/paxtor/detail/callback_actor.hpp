@@ -24,7 +24,9 @@ protected:
   explicit callback_actor(caf::actor_config& cfg) : caf::event_based_actor(cfg) {}
 
   /// The current message goes to none of CAF's other handlers.
-  void note_handled() { is_handled_ = true; }
+  void note_handled() {
+    is_handled_ = true;
+  }
   /// Runs before the next message, unless the actor ends. It may also run within a handler.
   virtual void after_callback() = 0;
 
