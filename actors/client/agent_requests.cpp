@@ -19,6 +19,7 @@
 #include "actors/singleton/host_actor.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/registry/instance_diagnosis.hpp"
+#include "net/caf/remoting/remote_requests.hpp"
 #include "net/caf/remoting/sent_actors.hpp"
 #include "net/caf/runtime/version.hpp"
 #include "net/links/hub.hpp"
@@ -96,6 +97,10 @@ caf::message_handler agent_actor::requests() {
     [this](let_go_atom, const std::string& name, std::uint64_t grant) {
       input turn{this};
       node_->names().let_go(turn.now, term::from_canonical(name), token{grant});
+      // That host may leave right after the answer, and its last messages would seem lost.
+      if (const auto& host = current_sender())
+        for (const auto& link : setup_.names->links())
+          static_cast<net::remote_requests*>(link->get())->confirm_now(host->node());
       return let_go_atom::value;
     },
   };

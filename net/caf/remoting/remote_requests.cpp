@@ -28,6 +28,8 @@ namespace {
 
 /// How long after a message the host is asked whether it has it.
 constexpr std::chrono::milliseconds ask_after{100};
+/// The request id of that question. `confirm_now` adds the number of messages to it.
+constexpr std::uint64_t timed_question = 1;
 
 /// A caller on another node uses a handle by way of this one. In CAF 1.x its answer may take a
 /// shorter way, and is not seen here.
@@ -228,14 +230,31 @@ void remote_requests::give_up_requests_of(const actor_set& callers) {
 }
 
 void remote_requests::host_answered(const caf::mailbox_element& answer) {
-  // To ask_host. An error is CAF's answer for a host that it cannot reach.
+  // To ask_host or confirm_now. An error is CAF's answer for a host that it cannot reach.
   const bool reached = !answer.content().match_elements<caf::error>();
+  const auto id = answer.mid.integer_value() & caf::message_id::request_id_mask;
+  const bool is_timed = id == timed_question;
   std::lock_guard guard{mutex_};
   if (reached)
-    arrived_ = asked_for_;
+    arrived_ = std::max(arrived_, is_timed ? asked_for_ : id - timed_question);
+  if (!is_timed)
+    return;
   asking_ = !ended_ && sent_ > arrived_;
   if (asking_)
     ask_host();
+}
+
+void remote_requests::confirm_now(const caf::node_id& node) {
+  if (host_->node() != node)
+    return;
+  std::unique_lock guard{mutex_};
+  if (ended_ || sent_ <= std::max(arrived_, asked_now_for_))
+    return;
+  asked_now_for_ = sent_;
+  const auto id = caf::make_message_id(timed_question + sent_);
+  guard.unlock();
+  host_->enqueue(
+    make_element(caf::strong_actor_ptr{ctrl()}, id, caf::make_message(caf::get_atom_v)), nullptr);
 }
 
 void remote_requests::ask_host() {
@@ -246,9 +265,9 @@ void remote_requests::ask_host() {
   home_system().spawn<caf::hidden>(
     [host = host_, asker = caf::strong_actor_ptr{ctrl()}](caf::event_based_actor* self) {
       auto& timer = self->system().clock();
-      timer.schedule_message(
-        timer.now() + ask_after, host,
-        make_element(asker, caf::make_message_id(1), caf::make_message(caf::get_atom_v)));
+      timer.schedule_message(timer.now() + ask_after, host,
+                             make_element(asker, caf::make_message_id(timed_question),
+                                          caf::make_message(caf::get_atom_v)));
     });
 }
 

@@ -71,6 +71,9 @@ public:
   /// Whether the link is up, and the host has not confirmed the first `count` of them yet.
   [[nodiscard]] bool awaits_confirmation(std::uint64_t count) const;
 
+  /// If its host is on `node`, asks it at once to confirm the messages so far.
+  void confirm_now(const caf::node_id& node);
+
   const char* name() const override { return "paxtor.requests"; }
 
 private:
@@ -134,6 +137,8 @@ private:
   std::uint64_t sent_ = 0;
   std::uint64_t asked_for_ = 0;
   std::uint64_t arrived_ = 0;
+  /// Sent before the latest `confirm_now`.
+  std::uint64_t asked_now_for_ = 0;
   bool asking_ = false;
 };
 
