@@ -101,7 +101,8 @@ public:
 
   /// See cluster::leave. Safe to call by several threads, and twice.
   void leave();
-  /// Drains and leaves, because this signal will end the process. REQUIRES: `stop` does not run.
+  /// Drains and leaves, because this signal will end the process, or `exit` if it is 0.
+  /// REQUIRES: `stop` does not run.
   void leave_at_signal(int number);
   /// Leaves without a drain: it kills the singletons, and drops what waits in its handles.
   /// It waits until its peers have what is on its wires, up to `end` but at least for a second.

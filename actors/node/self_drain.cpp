@@ -39,7 +39,7 @@ constexpr std::chrono::milliseconds self_drain_patience{500};
 constexpr std::chrono::seconds successor_start_patience{1};
 /// The longest pause between two looks at the handles, which are local.
 constexpr std::chrono::microseconds flush_interval{5000};
-/// How long a node that waits for no successor waits for its last messages.
+/// How long singletons without a successor serve on, for messages that are on their way to them.
 constexpr std::chrono::seconds last_messages_patience{3};
 /// How long a node without singletons waits for its open HTTP calls: their usual timeout.
 constexpr std::chrono::seconds open_calls_patience{10};
@@ -48,11 +48,11 @@ constexpr std::chrono::milliseconds longest_grace = std::chrono::hours{24 * 365}
 
 /// Drains the node, and returns what is left. nullopt: the cluster did not say within `patience`.
 std::optional<drain_report> ask_to_drain(caf::scoped_actor& self, const caf::actor& agent,
-                                         const std::string& name, bool retry,
+                                         const std::string& name, bool retry, bool is_last_resort,
                                          std::chrono::milliseconds patience) {
   std::optional<drain_report> result;
-  const auto call =
-    detail::make_call(registry::command{registry::drain{{}, name, true, retry}}, patience);
+  const auto call = detail::make_call(
+    registry::command{registry::drain{{}, name, true, retry, is_last_resort}}, patience);
   self->request(agent, caf::infinite, call)
     .receive([&result](const drain_report& report) { result = report; }, [](const caf::error&) {});
   return result;
@@ -77,9 +77,9 @@ std::chrono::milliseconds time_left_until(std::chrono::steady_clock::time_point 
     std::chrono::milliseconds{0});
 }
 
-void announce_leave(const node& leaver, std::chrono::milliseconds grace, bool waits_for_successor) {
+void announce_leave(const node& leaver, std::chrono::milliseconds grace) {
   if (const auto host = leaver.host())
-    caf::anon_send(host, leaving_atom::value, std::int64_t{grace.count()}, waits_for_successor);
+    caf::anon_send(host, leaving_atom::value, std::int64_t{grace.count()});
 }
 
 /// True as soon as no instance runs on this node. False: some still do after `timeout`.
@@ -103,61 +103,6 @@ void await_backlogs(const node& leaver, std::chrono::steady_clock::time_point en
   const caf::scoped_actor self{host->home_system(), true};
   caf::anon_send(host, leaving_atom::value, caf::actor_cast<caf::actor>(self));
   self->receive([](leaving_atom) {}, caf::after(time_left_until(end)) >> [] {});
-}
-
-/// Moves the node's singletons until `end`. Unless it `waits_for_successor`, it ends those that the
-/// cluster does not move, and the cluster starts them again when the node has left.
-caf::error drain_node(node& leaver, std::chrono::steady_clock::time_point end,
-                      std::chrono::milliseconds grace, bool waits_for_successor) {
-  using clock = std::chrono::steady_clock;
-  std::optional<drain_report> last;
-  auto locks = leaver.hosts_singletons() && waits_for_successor
-                 ? held_locks(leaver, leaver.name(), std::min(grace / 20, self_drain_patience))
-                 : "";
-  bool ends_all = false;
-  auto awaits_starts_until = clock::time_point::max();
-  auto pause = std::chrono::milliseconds{1};
-  while (true) {
-    const auto agent = leaver.agent();
-    if (!agent)
-      return make_error(errc::not_joined, "this node has left the cluster");
-    if (!leaver.hosts_singletons())
-      return {};
-    if (!leaver.lease().valid())
-      return make_error(errc::ownership_lost, "the node has no lease, so its singletons were "
-                                              "stopped and could not be handed over");
-    if (clock::now() >= end)
-      return ends_all ? make_error(errc::timed_out,
-                                   "singletons have not ended within " + duration_text(grace))
-                      : grace_is_over(last, grace);
-    caf::scoped_actor self{agent->home_system(), true};
-    const auto patience =
-      std::clamp(time_left_until(end), std::chrono::milliseconds{1}, self_drain_patience);
-    // An earlier drain of this node may have halted. This one begins anew, once.
-    const auto report = ask_to_drain(self, agent, leaver.name(), !last, patience);
-    if (report)
-      last = report;
-    if (last && last->singletons > 0 && !locks.empty())
-      net::logger{leaver.name()}.warn(
-        "locks do not move: a singleton's locks end when it moves, and the others when this node "
-        "leaves",
-        {{"keys", std::exchange(locks, {})}});
-    if (last && last->drained && last->singletons == 0)
-      return {};
-    // Voters that do not answer may have stopped too, and the instances must end within the lease.
-    if (!waits_for_successor && !ends_all
-        && (!report || report->staying > 0 || clock::now() >= awaits_starts_until)) {
-      ends_all = true;
-      announce_leave(leaver, time_left_until(end), false);
-    }
-    if (!await_empty_host(leaver, std::min(time_left_until(end), self_drain_interval)))
-      continue;
-    if (ends_all)
-      return {};
-    awaits_starts_until = std::min(awaits_starts_until, clock::now() + successor_start_patience);
-    std::this_thread::sleep_for(std::min(time_left_until(end), pause));
-    pause = std::min(pause * 2, self_drain_interval);
-  }
 }
 
 /// Waits until the hosts have the messages that this node's handles have taken so far. It does not
@@ -206,6 +151,88 @@ bool deliver_plain_messages(node& leaver, std::chrono::steady_clock::time_point 
   return !flush_handles(leaver, end, [](const auto& proxy) { return proxy.has_plain_messages(); });
 }
 
+/// Ends the plain singletons, and then tells the durable ones to end. Those serve meanwhile, since
+/// an exit handler may save through them. Returns how long it has allowed for such messages.
+std::chrono::steady_clock::time_point end_singletons(node& leaver,
+                                                     std::chrono::steady_clock::time_point end) {
+  const auto host = leaver.host();
+  if (!host)
+    return end;
+  const caf::scoped_actor self{host->home_system(), true};
+  self
+    ->request(host, std::max(time_left_until(end), std::chrono::milliseconds{1}),
+              leaving_atom::value, true)
+    .receive([](leaving_atom) {}, [](const caf::error&) {});
+  const auto messages_end =
+    std::min(end, std::chrono::steady_clock::now() + last_messages_patience);
+  const bool has_delivered = deliver_plain_messages(leaver, messages_end);
+  caf::anon_send(host, leaving_atom::value, false);
+  return has_delivered ? end : messages_end;
+}
+
+/// Moves the node's singletons until `end`. With `end_the_rest`, it waits for no successor: it
+/// calls that to end those that the cluster does not move. They start again when the node has left.
+caf::error drain_node(node& leaver, std::chrono::steady_clock::time_point end,
+                      std::chrono::milliseconds grace, const std::function<void()>& end_the_rest) {
+  using clock = std::chrono::steady_clock;
+  const bool waits_for_successor = !end_the_rest;
+  std::optional<drain_report> last;
+  auto locks = leaver.hosts_singletons() && waits_for_successor
+                 ? held_locks(leaver, leaver.name(), std::min(grace / 20, self_drain_patience))
+                 : "";
+  bool ends_all = false;
+  // The node must give this up before it leaves, or a singleton could start too late to end well.
+  bool is_last_resort = true;
+  auto awaits_starts_until = clock::time_point::max();
+  auto pause = std::chrono::milliseconds{1};
+  while (true) {
+    const auto agent = leaver.agent();
+    if (!agent)
+      return make_error(errc::not_joined, "this node has left the cluster");
+    if (!leaver.hosts_singletons())
+      return {};
+    if (!leaver.lease().valid())
+      return make_error(errc::ownership_lost, "the node has no lease, so its singletons were "
+                                              "stopped and could not be handed over");
+    if (clock::now() >= end)
+      return ends_all ? make_error(errc::timed_out,
+                                   "singletons have not ended within " + duration_text(grace))
+                      : grace_is_over(last, grace);
+    caf::scoped_actor self{agent->home_system(), true};
+    const auto patience =
+      std::clamp(time_left_until(end), std::chrono::milliseconds{1}, self_drain_patience);
+    // An earlier drain of this node may have halted. This one begins anew, once.
+    const auto report = ask_to_drain(self, agent, leaver.name(), !last, is_last_resort, patience);
+    if (report)
+      last = report;
+    if (last && last->singletons > 0 && !locks.empty())
+      net::logger{leaver.name()}.warn(
+        "locks do not move: a singleton's locks end when it moves, and the others when this node "
+        "leaves",
+        {{"keys", std::exchange(locks, {})}});
+    if (report && report->drained && report->singletons == 0) {
+      if (!std::exchange(is_last_resort, false))
+        return {};
+      continue;
+    }
+    // Voters that do not answer may have stopped too, and the instances must end within the lease.
+    if (!waits_for_successor && !ends_all
+        && (!report || report->staying > 0 || clock::now() >= awaits_starts_until)) {
+      ends_all = true;
+      end_the_rest();
+    }
+    if (!await_empty_host(leaver, std::min(time_left_until(end), self_drain_interval)))
+      continue;
+    if (ends_all && (!report || !std::exchange(is_last_resort, false)))
+      return {};
+    if (ends_all)
+      continue;
+    awaits_starts_until = std::min(awaits_starts_until, clock::now() + successor_start_patience);
+    std::this_thread::sleep_for(std::min(time_left_until(end), pause));
+    pause = std::min(pause * 2, self_drain_interval);
+  }
+}
+
 } // namespace
 
 std::chrono::steady_clock::time_point drain_without_waiting(node& leaver,
@@ -215,31 +242,34 @@ std::chrono::steady_clock::time_point drain_without_waiting(node& leaver,
   const auto end = leaver.expect_leave() + grace;
   begin_locked_stop(leaver, end);
   const bool drains = leaver.hosts_singletons() && leaver.lease().valid();
-  // From now on, the host hands over by itself before the lease expires.
-  if (drains)
-    announce_leave(leaver, longest_grace, true);
+  if (const auto agent = leaver.agent(); agent && drains) {
+    // From now on, the host hands over by itself before the lease expires.
+    announce_leave(leaver, longest_grace);
+    // Singletons with a successor move at once, so their callers add nothing to their backlogs.
+    caf::scoped_actor self{agent->home_system(), true};
+    (void)ask_to_drain(self, agent, leaver.name(), true, true, self_drain_patience);
+  }
   leaver.finish_clients(clock::now() + (drains ? grace / 2 : open_calls_patience));
   if (leaver.leaving())
     return end;
-  auto messages_end = clock::time_point::max();
+  auto messages_end = end;
   if (drains) {
-    // This work may call the node's singletons or start new ones, which a drained last host
-    // could not serve. So it comes first, but leaves half of the time for their exit messages.
+    announce_leave(leaver, time_left_until(end));
+    // This work may call singletons without a successor, or start new ones. So it comes first, but
+    // leaves half of the time for their exit messages.
     await_running_functions(leaver);
     const auto backlogs_end = std::min(clock::now() + last_messages_patience, end - grace / 2);
-    const bool has_delivered = deliver_plain_messages(leaver, backlogs_end);
+    (void)deliver_plain_messages(leaver, backlogs_end);
     await_backlogs(leaver, backlogs_end);
-    announce_leave(leaver, time_left_until(end), true);
-    if (const auto problem = drain_node(leaver, end, grace, false);
+    // Messages to a singleton that has ended here wait in vain.
+    const auto end_the_rest = [&] { messages_end = end_singletons(leaver, end); };
+    if (const auto problem = drain_node(leaver, end, grace, end_the_rest);
         problem && code_of(problem) != errc::not_joined)
       log.warn("leaving without a complete drain", {{"why", describe(problem)}});
-    messages_end = has_delivered ? end : std::min(end, clock::now() + last_messages_patience / 3);
   }
   if (const auto cut_short = finish_locked_work(leaver, end, leaver.exits()))
     log.warn("leaving without a complete drain", {{"why", describe(cut_short)}});
-  if (!leaver.leaving()
-      && !deliver_plain_messages(leaver,
-                                 std::min(messages_end, clock::now() + last_messages_patience)))
+  if (!leaver.leaving() && !deliver_plain_messages(leaver, messages_end))
     log.warn("leaving before singletons have taken this node's last messages: to be sure of a "
              "message, send it as a request");
   return end;
@@ -253,8 +283,8 @@ caf::error drain_and_leave(node& leaver, std::chrono::milliseconds grace) {
   begin_locked_stop(leaver, end);
   leaver.expect_leave();
   const auto losses_before = leaver.hand_overs_with_loss();
-  announce_leave(leaver, grace, true);
-  auto problem = drain_node(leaver, end, grace, true);
+  announce_leave(leaver, grace);
+  auto problem = drain_node(leaver, end, grace, {});
   if (const auto cut_short = finish_locked_work(leaver, end, leaver.exits()))
     problem = problem ? make_error(code_of(problem), describe(problem) + "; " + describe(cut_short))
                       : cut_short;

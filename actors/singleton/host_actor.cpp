@@ -22,6 +22,7 @@
 #include "libpaxtor/base/json.hpp"
 #include "libpaxtor/registry/reports.hpp"
 #include "net/caf/remoting/broker.hpp"
+#include "net/caf/runtime/mailbox.hpp"
 #include "net/caf/runtime/mailbox_mark.hpp"
 #include "net/caf/runtime/open_request.hpp"
 #include "net/caf/runtime/streams.hpp"
@@ -151,11 +152,15 @@ caf::behavior host_actor::make_behavior() {
         std::chrono::floor<std::chrono::milliseconds>(boot_now() - late_overflow_at_);
       return age.count() <= ms ? late_overflow_ : std::string{};
     },
-    [this](leaving_atom, std::int64_t grace_ms, bool waits_for_successor) {
+    [this](leaving_atom, std::int64_t grace_ms) {
       host_.on_leaving(boot_now(), std::chrono::milliseconds{grace_ms});
-      if (!waits_for_successor)
-        host_.on_no_successor(boot_now());
       tick();
+    },
+    [this](leaving_atom, bool keeps_durable) {
+      host_.on_no_successor(boot_now(), keeps_durable);
+      await_last_plain_instance_.push_back(make_response_promise());
+      tick();
+      return caf::delegated<leaving_atom>{};
     },
     [this](leaving_atom) {
       await_last_instance();
@@ -242,6 +247,7 @@ void host_actor::on_exit() {
   host_ = session::host{};
   first_calls_.clear();
   await_last_instance_.clear();
+  await_last_plain_instance_.clear();
   for (const auto& starter : starts_->close())
     caf::anon_send(starter, quit_atom::value);
   io_watch_.reset();
@@ -284,6 +290,7 @@ void host_actor::on_down(const caf::down_msg& down) {
   if (mailboxes_ && state.refused() > 0)
     mailboxes_->on_dropped(state.key(), state.refused(), "the instance was ending");
   const auto key = state.key();
+  const auto work = std::move(known->second.work_at_exit);
   const net::guest last{std::move(known->second.actor)};
   instances_.erase(known); // The front has the actor, too.
   // The history should say who wanted this end, and not only that it was orderly.
@@ -293,7 +300,8 @@ void host_actor::on_down(const caf::down_msg& down) {
   if (loss.empty())
     return;
   losses_in_leave_ += host_.is_leaving() ? 1 : 0;
-  log_.warn("the hand-over of a singleton has lost work", {{"name", key}, {"why", loss}});
+  log_.warn("the hand-over of a singleton has lost work",
+            {{"name", key}, {"why", work ? loss + "; the host has waited for " + *work : loss}});
 }
 
 std::optional<session::peer_id> host_actor::sending_peer() {
@@ -377,6 +385,9 @@ void host_actor::flush() {
   if (!await_last_instance_.empty() && !host_.has_instances())
     for (auto& promise : std::exchange(await_last_instance_, {}))
       promise.deliver(leaving_atom::value, losses_in_leave_);
+  if (!host_.has_plain_instances())
+    for (auto& promise : std::exchange(await_last_plain_instance_, {}))
+      promise.deliver(leaving_atom::value);
   const auto due = host_.next_wake();
   if (!due || (!timers_.empty() && *timers_.begin() <= *due))
     return;
@@ -396,16 +407,19 @@ void host_actor::carry_out(const session::host_output::load_state& output) {
 }
 
 void host_actor::carry_out(const session::host_output::ask_to_exit& output) {
-  const auto& running = instances_.at(output.instance);
+  auto& running = instances_.at(output.instance);
   if (host_.is_offered(output.instance)) {
     if (const auto cost = cost_of_move(running, true); !cost.empty())
       return host_.on_cost(boot_now(), output.instance, cost);
   }
   if (output.requests_open)
-    log_.warn("asking a singleton to end with work left, because its time is up",
-              {{"name", output.name.text()},
-               {"reason", to_string(output.reason)},
-               {"waits_for", host_.describe_work(output.instance, reading_of(running))}});
+    running.work_at_exit =
+      std::make_unique<std::string>(host_.describe_work(output.instance, reading_of(running)));
+  // Otherwise the reply to its last save would wait behind the backlog.
+  if (output.overtakes && running.limit)
+    running.limit->drop_backlog();
+  // The look below takes this back if the instance gets through its mailbox after all.
+  running.state->set_had_work(output.overtakes);
   running.state->set_reason(output.reason);
   // The rest is for its last save.
   running.state->set_exit_patience(
@@ -420,10 +434,12 @@ void host_actor::carry_out(const session::host_output::ask_to_exit& output) {
     }
     fail_streams_of_children(*running.actor->get());
   }
+  auto exit = caf::make_message(caf::exit_msg{address(), caf::exit_reason::user_shutdown});
+  if (output.overtakes)
+    return net::send_ahead(running.actor, exit);
   // Of normal priority, which send_exit has not: it is handled after all that is in the mailbox.
   running.actor->enqueue(
-    net::make_element(ctrl(), caf::make_message_id(caf::message_priority::normal),
-                      caf::make_message(caf::exit_msg{address(), caf::exit_reason::user_shutdown})),
+    net::make_element(ctrl(), caf::make_message_id(caf::message_priority::normal), std::move(exit)),
     context());
 }
 

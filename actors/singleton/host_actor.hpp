@@ -81,8 +81,9 @@ using passage_atom = detail::atom<"pxPassage">;
 using overflow_atom = detail::atom<"pxOverflow">;
 
 /// Its node -> host:
-/// - (leaving_atom, the grace period in ms, it waits for a successor). See `on_leaving` and
-///   `on_no_successor` of session::host.
+/// - (leaving_atom, the grace period in ms). See `on_leaving` of session::host.
+/// - (leaving_atom, it keeps the durable singletons). See `on_no_successor`. It is answered when no
+///   plain instance is left.
 /// - (leaving_atom) is answered when no instance is left: (leaving_atom, how many hand-overs have
 ///   lost work since the node began to leave).
 /// - (leaving_atom, actor). That actor gets (leaving_atom) when each instance has handled what is
@@ -186,6 +187,8 @@ private:
     /// At any depth, as of the latest pass.
     std::map<caf::actor_id, busy_child> busy_children{};
     bool is_stalled = false;
+    /// For people: the work that it had when its time was up. That may turn out to be no loss.
+    std::unique_ptr<std::string> work_at_exit{};
     /// Of the latest survey for a hand-over: it has passed the instance, and asks its children.
     std::shared_ptr<std::atomic<bool>> survey_is_at_children{};
 
@@ -303,6 +306,7 @@ private:
   time_point late_overflow_at_;
   std::uint64_t losses_in_leave_ = 0;
   std::deque<caf::response_promise> await_last_instance_;
+  std::vector<caf::response_promise> await_last_plain_instance_;
   std::shared_ptr<const detail::lease_view> lease_;
   /// Null: the mailboxes of instances have no limit.
   std::shared_ptr<const net::mailbox_settings> mailboxes_;

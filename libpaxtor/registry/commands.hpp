@@ -351,11 +351,16 @@ struct drain {
   bool on = true;
   /// Also goes on if the drain has halted because a move failed.
   bool retry = false;
+  /// From level 7 on: the node still starts what no other can host. Its singletons may need that
+  /// to finish. It lasts until a drain without this flag, and does not come back.
+  bool is_last_resort = false;
   [[nodiscard]] static bool repeatable() { return true; }
   /// Any node may drain itself, but it may not undo an operator's drain.
   [[nodiscard]] bool needs_operator(std::string_view sender) const { return !on || node != sender; }
   [[nodiscard]] std::string summary() const;
-  void fields(auto& archive) { archive(from, node, on, unless_default{retry}); }
+  void fields(auto& archive) {
+    archive(from, node, on, unless_default{retry}, unless_default{is_last_resort});
+  }
 };
 
 /// S5: how many locks and waits, how many singletons and how many entries of an ended session one

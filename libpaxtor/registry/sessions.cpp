@@ -116,6 +116,7 @@ session* sessions::open(index at, const open_session& what, answer& reply, bool&
 void sessions::drain(session& who, bool on) {
   PAXTOR_CHECK("I13", who.open);
   who.drained = on;
+  who.is_last_resort = false;
   if (!on)
     who.sweep = {};
   if (on)
@@ -303,7 +304,7 @@ void save_one(image_writer& out, const session& x) {
     out.text(value);
   }
   out.number(x.capacity);
-  out.number(x.sweep.left > 0 ? 2 : x.drained ? 1 : 0);
+  out.number((x.sweep.left > 0 ? 2 : x.drained ? 1 : 0) + (x.is_last_resort ? 2 : 0));
   if (x.sweep.left > 0) {
     out.number(x.sweep.left);
     out.text(x.sweep.after ? x.sweep.after->text() : std::string{});
@@ -350,9 +351,10 @@ bool load_one(image_reader& in, session& x) {
       return false;
   }
   x.capacity = in.number();
-  const auto drained = in.has(legacy_image) ? in.number_upto(2) : 0;
+  const auto drained = in.has(legacy_image) ? in.number_upto(4) : 0;
   x.drained = drained > 0;
-  if (drained == 2) {
+  x.is_last_resort = drained > 2;
+  if (drained == 2 || drained == 4) {
     x.sweep.left = in.number();
     if (const auto after = in.text(max_term_bytes); !after.empty())
       x.sweep.after = term::from_canonical(std::string{after});

@@ -86,6 +86,8 @@ struct session {
   std::set<name_it, by_name> with_failures;
   /// An operator wants it empty of singletons: it gets no new ones. Open sessions only.
   bool drained = false;
+  /// It is drained, but still starts the singletons that no other node can host.
+  bool is_last_resort = false;
   drain_sweep sweep;
   /// Singletons that move here, once they have ended where they are. They count for capacity.
   std::set<name_it, by_name> incoming;

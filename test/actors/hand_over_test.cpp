@@ -392,7 +392,8 @@ TEST_CASE_FIXTURE(short_timeout, "hand-over: endless work has an end, and the dr
   std::map<std::string, std::string> losses;
   for (const auto& loss : report.losses)
     losses[loss.name] = loss.error;
-  CHECK(report.lost == 3);
+  CHECK(report.lost == 4);
+  CHECK(losses["\"feeds itself\""].starts_with("it had to end with work left"));
   CHECK(losses["\"awaits\""].starts_with("it was killed at move_timeout"));
   CHECK(losses["\"child\""].starts_with("it had to end with work left"));
   CHECK(losses["\"polls\""].starts_with("it had to end with work left"));
@@ -455,6 +456,105 @@ TEST_CASE("hand-over: the exit message comes although the voters have stopped fi
   cluster[1].stop();
   CHECK(paxtor::code_of(host.api.drain_and_leave(1h)) == errc::ownership_lost);
   CHECK(saves == 2);
+}
+
+TEST_CASE("stop: exit handlers of the last host save through its durable singletons") {
+  nodes cluster{1, 30s};
+  leave_abruptly(cluster[0].api); // Its voter runs on, and it hosts nothing.
+  auto& host = cluster.add("host");
+  std::atomic<int> saves = 0;
+  const step save = [&saves](self_ptr) { ++saves; };
+  const step quit = [](self_ptr self) { self->quit(); };
+  const auto at_exit = [&](const std::string& key, const step& last) {
+    REQUIRE(ask(host.api.name(key, "puppet"), [&](self_ptr self) {
+              self->set_exit_handler([self, last](caf::exit_msg&) { last(self); });
+            }).ok());
+  };
+  REQUIRE(ask(host.api.name("runs", "saver")).ok());
+  at_exit("a", call("runs", "saver", save, quit));
+  at_exit("b", call("starts", "saver", save, quit));
+  at_exit("c", [&](self_ptr self) { tell(named(self, "is told", "saver"), save), quit(self); });
+  const auto log = logged_by([&] { host.api.leave(); });
+  CAPTURE(log);
+  CHECK(saves == 3);
+  CHECK(log.find("has not quit") == std::string::npos);
+}
+
+TEST_CASE_FIXTURE(deploy, "stop: with a successor, the hand-over begins before any other wait") {
+  const auto handle = voter.api.name("k", "puppet");
+  const auto context = context_of(handle);
+  add_host("next");
+  const gate busy;
+  busy.hold(handle);
+  tell(handle, job, 5);
+  const auto is_moving = [&context] { return context.reason() == paxtor::stop_reason::drain; };
+  // The stop waits for this function until it makes the grant invalid.
+  const gate locked;
+  const caf::scoped_actor self{*host.sys};
+  auto saw_move = host.api.with_lock(self, "lock", [&](const paxtor::grant& held) {
+    locked.open(), locked.wait()(nullptr);
+    while (held.valid() && !is_moving())
+      std::this_thread::sleep_for(1ms);
+    return held.valid();
+  });
+  locked.await_arrival();
+  const auto log = logged_by([&] {
+    auto left = std::async(std::launch::async, [&] { host.api.leave(); });
+    // NOLINTNEXTLINE(performance-move-const-arg): CAF 1.x cannot copy the handle
+    CHECK(wait<bool>(std::move(saw_move)).value);
+    tell(handle, job, 5);
+    busy.open();
+    left.get();
+    await_jobs(10);
+  });
+  CAPTURE(log);
+  CHECK(log.find("lost") == std::string::npos);
+}
+
+TEST_CASE_FIXTURE(deploy, "stop: the exit message overtakes a backlog that has no time left") {
+  constexpr int count = 10000;
+  std::atomic<int> saved = -1;
+  const step slow_job = [this](self_ptr) { std::this_thread::sleep_for(10ms), ++jobs; };
+  step last = [&](self_ptr self) { saved = jobs.load(), self->quit(); };
+  step fill = [&](self_ptr self) { tell(named(self, "k"), slow_job, count); };
+  SUBCASE("from a handle") {}
+  SUBCASE("its save needs a reply") {
+    last = [save = last](self_ptr self) {
+      self->request(self->spawn<caf::hidden>(puppet), patience, caf::get_atom_v, message_for({}))
+        .then([self, save](bool) { save(self); });
+    };
+  }
+  SUBCASE("of its own messages") {
+    fill = [&](self_ptr self) {
+      for (int i = 0; i < count; ++i)
+        self->send(self, message_for(slow_job));
+    };
+  }
+  REQUIRE(ask(host.api.name("k", "puppet"), [&](self_ptr self) {
+            self->set_exit_handler([self, last](caf::exit_msg&) { last(self); });
+            fill(self);
+          }).ok());
+  add_host("next");
+  const auto log = logged_by([&] { CHECK(leave(host, 8s).get() == errc::timed_out); });
+  CAPTURE(log);
+  CHECK(saved == jobs);
+  CHECK(log.find("has lost work") != std::string::npos);
+  CHECK(log.find("has not quit") == std::string::npos);
+}
+
+TEST_CASE_FIXTURE(deploy, "stop: a caller's one-way messages outlast a slow move") {
+  auto& caller = cluster.add("caller", false);
+  const auto handle = caller.api.name("k", "puppet");
+  REQUIRE(ask(handle, [](self_ptr self) {
+            self->set_exit_handler([self](caf::exit_msg&) {
+              self->delayed_send(self, 4s, message_for([](self_ptr same) { same->quit(); }));
+            });
+          }).ok());
+  drain();
+  REQUIRE(eventually([&] { return why("k").find("exit message is sent") != std::string::npos; }));
+  tell(handle, job, 100);
+  caller.api.leave();
+  await_jobs(100);
 }
 
 TEST_CASE_FIXTURE(deploy,

@@ -111,7 +111,7 @@ void singleton_host::leave_after(duration grace) {
 void singleton_host::tick(time_point now) {
   const auto left = node_.get_agent().lease().lease_end - home_.leases().margin() - now;
   if (has_grace_ && left > duration::zero() && left <= limits_.lease / 3)
-    checker_.hurries_from(now + left * 7 / 10);
+    checker_.hurries_from(now + left / 2);
   host_.on_lease(now, left);
   host_.tick(now);
 }

@@ -60,6 +60,9 @@ struct trial {
   /// Of the obstacle `stall`. None: it is a backlog that gets shorter.
   std::optional<stall_cause> cause = stall_cause::await;
 
+  /// What `survey_until_change` finds while anything is open.
+  session::work_kinds open_work = work_kind::own_requests;
+
   explicit trial(hand_over_kind kind) : last(subject.begin(now, limits, origin_of(kind))) {}
 
   std::uint32_t release() {
@@ -77,7 +80,7 @@ struct trial {
 
   hand_over::finding surveyed(session::work_kinds found, const instance_reading& reading = {},
                               std::uint64_t awaited_replies = 0) {
-    return subject.on_surveyed(now, limits, {true, 1, found, awaited_replies}, reading);
+    return subject.on_surveyed(now, {true, 1, found, awaited_replies}, reading);
   }
 
   /// Answers each check with a whole survey, until the step ends. `awaited`: how many requests the
@@ -90,8 +93,7 @@ struct trial {
         if (!std::holds_alternative<hand_over::keep_waiting>(last))
           break;
         const auto open = awaited(std::chrono::floor<std::chrono::seconds>(now - began).count());
-        const auto found =
-          surveyed(open > 0 ? work_kind::own_requests : 0, {}, static_cast<std::uint64_t>(open));
+        const auto found = surveyed(open > 0 ? open_work : 0, {}, static_cast<std::uint64_t>(open));
         check(found.work, found.round);
       }
       if (!std::holds_alternative<hand_over::keep_waiting>(last))
@@ -218,7 +220,8 @@ TEST_CASE("hand-over table: an ignored exit message") {
 TEST_CASE("hand-over table: a leave cuts the waits short, unless it is still an offer") {
   using enum reaction;
   check_row(hand_over_obstacle::silent_peer, {{{go_on, 5s}, {go_on, 8s}, {call_off, 2500ms}}}, 10s);
-  check_row(hand_over_obstacle::stall, {{{go_on, 3s}, {go_on, 3s}, {wait}}}, 4s, std::nullopt);
+  check_row(hand_over_obstacle::stall, {{{go_on, 7s}, {go_on, 7s}, {wait}}}, 8s, std::nullopt);
+  check_row(hand_over_obstacle::work_left, {{{go_on, 6s}, {go_on, 6s}, {call_off, 2500ms}}}, 8s);
 }
 
 TEST_CASE("hand-over: an order gives an offer the column of that order, and its whole time") {
@@ -272,7 +275,7 @@ TEST_CASE("hand-over: behind the exit message, it waits for a child's backlog un
     host.check(host.read(reading, round).work, round);
     return std::holds_alternative<hand_over::kill_instance>(host.last);
   };
-  CHECK(host.subject.survey_pass(host.now, 1, reading).asks_children);
+  CHECK(host.subject.survey_pass(1, reading).asks_children);
   for (; host.now - host.began < 1h; host.now += 1min) {
     (void)host.subject.on_stalled(host.now, host.limits, host.now - 29s, stall_cause::child);
     REQUIRE_FALSE(is_killed());
@@ -323,18 +326,53 @@ TEST_CASE("hand-over: one survey runs at a time, and its result has the round th
   CHECK(host.read().survey.has_value());
 }
 
-TEST_CASE("hand-over: own messages are work for a tenth of the move timeout, or until an alarm") {
+TEST_CASE("hand-over: own messages are work for as long as any wait, and to cut them is a loss") {
   trial host{hand_over_kind::order};
+  host.open_work = work_kind::messages;
   host.release();
-  (void)host.read();
-  host.now += 1min; // Its backlog does not count.
-  (void)host.surveyed(work_kind::messages);
-  const auto counts = [&](duration time, const instance_reading& reading) {
-    return host.subject.survey_pass(host.now + time, 2, reading).counts_new_messages;
-  };
-  CHECK(counts(2999ms, {.alarm = {8, 7}}));
-  CHECK_FALSE(counts(0s, {.alarm = {7, 7}}));
-  CHECK_FALSE(counts(3s, {}));
+  std::int64_t list_seconds = 20;
+  std::optional<duration> cut_at;
+  SUBCASE("a list that ends") {}
+  SUBCASE("a loop") {
+    list_seconds = 3600, cut_at = 30s;
+  }
+  SUBCASE("a list that ends late in a grace period") {
+    host.limits.on_leaving(host.now, 24s);
+  }
+  SUBCASE("a loop in a grace period") {
+    host.limits.on_leaving(host.now, 8s);
+    cut_at = 7s;
+  }
+  const auto time = host.survey_until_change([&](auto at) { return at < list_seconds ? 1 : 0; });
+  CHECK((cut_at ? time == *cut_at : time >= 20s));
+  CHECK(host.subject.describe_loss({}) == (cut_at ? "it had to end with work left" : ""));
+}
+
+TEST_CASE("hand-over: own messages are no work once an alarm is due") {
+  const trial host{hand_over_kind::order};
+  CHECK(host.subject.survey_pass(1, {.alarm = {8, 7}}).counts_new_messages);
+  CHECK_FALSE(host.subject.survey_pass(1, {.alarm = {7, 7}}).counts_new_messages);
+}
+
+TEST_CASE("hand-over: the exit message overtakes a backlog when half of its last time is over") {
+  trial host{hand_over_kind::order};
+  host.limits.on_leaving(host.now, 8s);
+  duration overtakes_after = 7s;
+  SUBCASE("it has begun early") {}
+  SUBCASE("its peers have let go late") {
+    host.now += 7200ms, overtakes_after = 7600ms;
+  }
+  host.cause.reset();
+  CHECK(host.meet(hand_over_obstacle::stall).after == overtakes_after);
+  CHECK(std::get<hand_over::send_exit>(host.last).overtakes);
+}
+
+TEST_CASE("hand-over: the exit message of an instance that only waits overtakes nothing") {
+  trial host{hand_over_kind::order};
+  host.limits.on_leaving(host.now, 8s);
+  host.release();
+  CHECK(host.survey_until_change([](auto) { return 1; }) == 6s);
+  CHECK_FALSE(std::get<hand_over::send_exit>(host.last).overtakes);
 }
 
 TEST_CASE("hand-over: a survey that cannot end means that the instance waits") {
@@ -355,7 +393,8 @@ TEST_CASE("hand-over: what counts as work") {
   const auto drain = hand_over_kind::order;
   CHECK((work(drain, 0, {.runs_jobs = true}) == work_left::none));
   CHECK((work(hand_over_kind::offer, 0, {.runs_jobs = true}) == work_left::waiting));
-  CHECK((work(drain, work_kind::messages, {}) == work_left::backlog));
+  CHECK((work(drain, work_kind::messages, {}) == work_left::waiting));
+  CHECK((work(drain, work_kind::messages, {.quits_when_ready = true}) == work_left::none));
   CHECK((work(drain, work_kind::messages, {.owes_replies = true}) == work_left::waiting));
   CHECK((work(drain, 0, {.has_unhandled_messages = true}) == work_left::waiting));
   CHECK((work(drain, work_kind::streams, {.quits_when_ready = true}) == work_left::none));

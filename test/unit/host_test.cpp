@@ -912,6 +912,40 @@ TEST_CASE("grace period: without a successor, every singleton is handed over wit
   CHECK_FALSE(f.host.has_instances());
 }
 
+TEST_CASE("grace period: durable singletons start and serve until the plain ones have ended") {
+  fixture f;
+  f.host = session::host{{}, {"store"}};
+  f.start();
+  f.host.on_leaving(f.now, 16s);
+  bool keeps_durable = false;
+  bool is_stuck = false;
+  SUBCASE("they follow at once") {}
+  SUBCASE("the node first delivers its messages") {
+    keeps_durable = true;
+  }
+  SUBCASE("a plain one does not quit") {
+    is_stuck = true;
+  }
+  f.host.on_no_successor(f.now, keeps_durable);
+  f.pass(0s);
+  REQUIRE(f.exit().instance == first);
+  registry::start_singleton order{name_of(2), grant, {}};
+  order.spec.type = "store";
+  f.host.on_start(order);
+  f.host.on_spawned(f.now, name_of(2), grant, second, {});
+  f.ask(alice, 2);
+  f.take_one<out::give_handle>();
+  if (is_stuck)
+    f.pass(15s);
+  else
+    f.host.on_exited(f.now, first, false, "end");
+  CHECK(f.host.is_handed_over(second) == !keeps_durable);
+  f.host.on_no_successor(f.now);
+  f.pass(100ms);
+  CHECK(f.take_one<out::ask_to_let_go>().name == name_of(2));
+  CHECK(f.take<out::peer_timed_out>().empty());
+}
+
 TEST_CASE("grace period: a lease that runs out shortens it") {
   fixture f{{.lease = 9s}};
   f.start();
@@ -938,13 +972,13 @@ TEST_CASE("grace period: a lease that runs out shortens it") {
   f.host.on_let_go(f.now, f.take_one<out::ask_to_let_go>().peer, f.name, grant);
   f.host.on_requests_checked(f.now, first, work_left::waiting);
   CHECK(f.take<out::ask_to_exit>().empty());
-  f.pass(left * 7 / 10);
-  f.host.on_lease(f.now, is_renewed ? 9s : left * 3 / 10);
+  f.pass(left / 2);
+  f.host.on_lease(f.now, is_renewed ? 9s : left / 2);
   f.host.on_requests_checked(f.now, first, work_left::waiting);
   if (is_renewed)
     CHECK(f.take<out::ask_to_exit>().empty());
   else
-    CHECK(f.take_one<out::ask_to_exit>().time_left == left * 3 / 10);
+    CHECK(f.take_one<out::ask_to_exit>().time_left == left / 2);
 }
 
 TEST_CASE("grace period: a lease that outlasts it, or has ended, changes nothing") {

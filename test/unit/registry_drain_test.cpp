@@ -161,6 +161,30 @@ TEST_CASE("R5: a drain counts the hand-overs that lose work, until it is undone"
   CHECK(w.drain("h1").lost == 0);
 }
 
+TEST_CASE("R5: a node that drains itself starts what no other can host, until it gives that up") {
+  std::uint64_t level = newest_level;
+  SUBCASE("at the newest level") {}
+  SUBCASE("not while a voter may be of 0.9.0") {
+    level = 6;
+  }
+  registry::test::cluster_world w{1, false, level};
+  const auto drain_itself = [&](bool is_last_resort) {
+    w.ask(drain{w.from(w.hosts.at("h1")), "h1", true, false, is_last_resort});
+    w.check_image();
+  };
+  const auto starts = [&](const std::string& name) {
+    return w.ask(resolve{w.from(w.caller), key(name), registry::test::job()}).code
+           == status::starting;
+  };
+  drain_itself(true);
+  CHECK(starts("late") == (level != 6));
+  w.settle();
+  drain_itself(false);
+  CHECK_FALSE(starts("too late"));
+  drain_itself(true); // It does not take back the drain of an operator either.
+  CHECK_FALSE(starts("too late"));
+}
+
 TEST_CASE("a large drain goes in slices, and says that something stays only when it has seen all") {
   drain_world w;
   w.apply(reap{2});

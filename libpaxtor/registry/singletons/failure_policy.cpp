@@ -102,7 +102,8 @@ public:
     // An operator has chosen the target of a move, unless a drain began it.
     const bool any_host = !may_return || origin_->drained;
     if (any_host && failed_on_.size() < max_hosts_tried && !canary("FAILED_START_IS_FINAL"))
-      if (const auto* next = best_host())
+      // A return to a last resort would hide the failure, and the move would begin again.
+      if (const auto* next = best_host(); next != nullptr && !next->is_last_resort)
         return start_on(*next);
     decision_.move_error = notice.reason;
     return may_return ? start_on(*origin_) : give_up(notice);
@@ -316,9 +317,12 @@ const session* find_host(const singleton& record, const policy_context& context,
   const host_needs needs{record.spec, context.format};
   // Its last save may have raised the schema above what its next host reads.
   const auto* reserved = context.hosts.find_open(record.next_host());
-  return reserved != nullptr && reads_schema(*reserved, needs)
-           ? reserved
-           : choose_host(context.hosts, context.name, needs, filter);
+  if (reserved != nullptr && reads_schema(*reserved, needs))
+    return reserved;
+  const auto* host = choose_host(context.hosts, context.name, needs, filter);
+  if (host != nullptr || context.hosts.drained().empty())
+    return host;
+  return choose_host(context.hosts, context.name, needs, {filter.excluded, filter.avoided, true});
 }
 
 std::string describe_lost_host(const singleton& record, const sessions& hosts) {

@@ -21,6 +21,8 @@ namespace paxtor::registry {
 inline constexpr std::size_t max_failed_moves_listed = 20;
 /// From this level on, a drain counts its losses.
 inline constexpr std::uint64_t drain_losses_level = 7;
+/// From this level on, a node that drains itself can stay the host of last resort.
+inline constexpr std::uint64_t last_resort_level = 7;
 
 /// The refusal of an operator's order: "the singleton NAME " and `why`.
 [[nodiscard]] refusal refuse_order(const term& name, const std::string& why);

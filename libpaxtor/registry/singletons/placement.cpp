@@ -129,7 +129,7 @@ const session* choose_host(const sessions& among, const term& name, const host_n
   std::ptrdiff_t best_rank = 0;
   std::size_t best_unhandled = 0;
   for (const auto& [id, who] : among.all()) {
-    if (who.drained || !can_host(who, needs)
+    if ((filter.wants_last_resort ? !who.is_last_resort : who.drained) || !can_host(who, needs)
         || std::ranges::find(filter.excluded, id) != filter.excluded.end())
       continue;
     bool better = best == nullptr || weights.ranks_higher(name_hash, who, *best);

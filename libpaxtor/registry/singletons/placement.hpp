@@ -79,6 +79,8 @@ struct host_filter {
   std::span<const session_id> excluded{};
   /// These are chosen only if no other can host it, and then the last one first.
   std::span<const session_id> avoided{};
+  /// Only the drained hosts that are a last resort are chosen.
+  bool wants_last_resort = false;
 };
 
 /// The session that shall host `name`, or null if none can. Those that are drained get nothing, and

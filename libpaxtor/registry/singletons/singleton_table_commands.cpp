@@ -316,7 +316,10 @@ void singleton_table::repeat(const singleton_crashed&, const session&, answer& r
 
 void singleton_table::apply(const drain& cmd, const command_context& context) {
   if (auto* node = sessions_.find_named(cmd.node)) {
+    const bool is_last_resort = cmd.on && cmd.is_last_resort && level_ >= last_resort_level
+                                && (!node->drained || node->is_last_resort);
     mover_.drain(context.at, *node, cmd.on, cmd.retry);
+    node->is_last_resort = is_last_resort;
     mover_.sweep(context.at, context.batch_limit, context.effects);
   }
   repeat(cmd, context.from, context.reply);

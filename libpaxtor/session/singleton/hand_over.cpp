@@ -28,15 +28,17 @@ duration check_interval(duration span) {
 
 void hand_over_limits::on_leaving(time_point now, duration grace) {
   if (!leave_ || now + grace < leave_->kill_at) {
-    leave_ = {now + grace * 2 / 3, now + grace * 3 / 4, now + grace * 4 / 5, now + grace};
+    leave_ = {now + grace * 2 / 3, now + grace - grace / 16, now + grace * 3 / 4,
+              now + grace * 4 / 5, now + grace};
     full_leave_.reset();
   }
 }
 
-void hand_over_limits::hand_over_all_now(time_point now) {
+void hand_over_limits::hand_over_all_now(time_point now, bool keeps_durable) {
+  keeps_durable_ = keeps_durable;
   for (auto* times : {&leave_, &full_leave_})
-    if (*times && (*times)->hand_over_all_at)
-      (*times)->hand_over_all_at = now;
+    if (*times && (*times)->hand_over_plain_at)
+      (*times)->hand_over_plain_at = now;
 }
 
 void hand_over_limits::on_lease(time_point now, duration left) {
@@ -50,21 +52,28 @@ void hand_over_limits::on_lease(time_point now, duration left) {
       lease_short_at_ = now + spare;
   } else if (!full_leave_ && now + left < leave_->kill_at) {
     full_leave_ = leave_;
-    leave_ = {now, std::min(leave_->exit_at, now + left * 7 / 10),
-              std::min(leave_->let_go_by, now + left * 8 / 10), now + left};
+    leave_ = {now, std::min(leave_->hand_over_durable_at.value_or(now), now + left * 8 / 10),
+              std::min(leave_->exit_at, now + left / 2),
+              std::min(leave_->let_go_by, now + left * 6 / 10), now + left};
   }
 }
 
-bool hand_over_limits::take_hand_over_all(time_point now) {
-  if (!leave_ || !leave_->hand_over_all_at || now < *leave_->hand_over_all_at)
+bool hand_over_limits::take_hand_over_all(time_point now, bool has_plain_instances) {
+  if (!leave_ || now < leave_->hand_over_plain_at.value_or(now))
     return false;
-  leave_->hand_over_all_at.reset();
+  const bool takes_plain = std::exchange(leave_->hand_over_plain_at, std::nullopt).has_value();
+  auto& durable_at = leave_->hand_over_durable_at;
+  const bool is_needed = (has_plain_instances || keeps_durable_) && !canary("DURABLE_ENDS_FIRST");
+  if (!durable_at || (is_needed && now < *durable_at))
+    return takes_plain;
+  durable_at.reset();
   return true;
 }
 
 time_point hand_over_limits::next_wake() const {
-  return std::min(leave().hand_over_all_at.value_or(time_point::max()),
-                  lease_short_at_.value_or(time_point::max()));
+  return std::min({leave().hand_over_plain_at.value_or(time_point::max()),
+                   leave().hand_over_durable_at.value_or(time_point::max()),
+                   lease_short_at_.value_or(time_point::max())});
 }
 
 // -- the beginning --------------------------------------------------------------------------------
@@ -119,11 +128,15 @@ auto hand_over::on_timer(time_point now, const hand_over_limits& limits,
 
 // -- step 1: letting go ---------------------------------------------------------------------------
 
+time_point hand_over::let_go_by(const hand_over_limits& limits) const {
+  return std::max(limits.leave().let_go_by, limits.halfway_from(attempt_->began_at));
+}
+
 auto hand_over::begin_letting_go(time_point now, const hand_over_limits& limits) -> decision {
   const bool ends_passage = is_answering();
   attempt_->step = letting_go{};
   const auto rule = limits.rule(kind(), hand_over_obstacle::silent_peer);
-  return close_handles{std::min(now + rule.after, limits.leave().let_go_by), ends_passage};
+  return close_handles{std::min(now + rule.after, let_go_by(limits)), ends_passage};
 }
 
 auto hand_over::on_silent_peers(time_point now, const hand_over_limits& limits,
@@ -132,7 +145,7 @@ auto hand_over::on_silent_peers(time_point now, const hand_over_limits& limits,
   const auto rule = limits.rule(kind(), hand_over_obstacle::silent_peer);
   if (rule.then == reaction::call_off && !canary("OFFER_GIVES_UP_PEER"))
     return end_offer(silent_caller_text);
-  const auto latest = limits.leave().let_go_by;
+  const auto latest = let_go_by(limits);
   auto next = std::min(now + rule.after, latest);
   if (rule.then == reaction::wait && now < latest && !canary("PASSIVATION_GIVES_UP_PEER"))
     return keep_waiting{next}; // An order may still make a move of it.
@@ -188,8 +201,14 @@ auto hand_over::on_work_checked(time_point now, const hand_over_limits& limits, 
   if (!state.progress_at && (work == work_left::waiting || canary("MOVE_CUTS_BACKLOG")))
     state.progress_at = now;
   const auto due = state.progress_at ? *state.progress_at + rule.after : time_point::max();
-  const auto latest =
-    is_offered() || canary("MOVE_IGNORES_GRACE") ? time_point::max() : limits.leave().exit_at;
+  auto& step = std::get<answering>(state.step);
+  const bool is_unhurried = is_offered() || canary("MOVE_IGNORES_GRACE");
+  const auto exit_at = is_unhurried ? time_point::max() : limits.leave().exit_at;
+  const auto overtake_at =
+    is_unhurried ? time_point::max() : limits.halfway_from(std::max(exit_at, step.changed_at));
+  // Its messages to itself may be a list that is nearly done, just like a backlog.
+  const bool feeds_itself = state.work == work_kind::messages;
+  const auto latest = work == work_left::backlog || feeds_itself ? overtake_at : exit_at;
   // Only the result of a survey shows that work is left. Until then, the row `stall` counts.
   const bool is_certain =
     (work == work_left::waiting && !is_surveyed()) || canary("MOVE_CUTS_BACKLOG");
@@ -198,22 +217,25 @@ auto hand_over::on_work_checked(time_point now, const hand_over_limits& limits, 
   const bool waits = has_work && !is_over && !canary("MOVE_IGNORES_REQUESTS");
   if (has_work && !waits && rule.then == hand_over_rule::reaction::call_off
       && !canary("OFFER_GIVES_UP_WORK"))
-    return end_offer("it waits for a reply, a lock or a stream, or owes a reply");
+    return end_offer(feeds_itself ? "it keeps sending messages to itself"
+                                  : "it waits for a reply, a lock or a stream, or owes a reply");
   const auto& passages = state.passages;
   if (passages && passages->current() && (!waits || now >= passages->next_change()))
     return begin_letting_go(now, limits);
   if (!waits)
-    return begin_exiting(now, limits, !has_work);
+    return begin_exiting(now, limits, work, work == work_left::backlog && now >= overtake_at);
   // Each passage makes a running survey worthless, so passages must end too.
   const bool may_pass = work == work_left::waiting && wants_passage && now < due;
   const auto senders =
     may_pass && !canary("MOVE_HOLDS_BACK_ALL") ? try_passage(now, limits) : std::nullopt;
-  auto& step = std::get<answering>(state.step);
   if (senders)
     step.changed_at = now;
   auto next = std::min(
     {now + std::min(check_interval(now - step.changed_at), check_interval(limits.move_timeout())),
-     due > now ? due : time_point::max(), latest});
+     due > now ? due : time_point::max(), exit_at > now ? exit_at : overtake_at});
+  // An old survey must not make a loss of a list that has ended since.
+  if (feeds_itself && limits.is_leaving() && !is_unhurried)
+    next = std::min(next, now + check_interval(overtake_at - now));
   if (passages && passages->next_change() > now)
     next = std::min(next, passages->next_change());
   if (senders)
@@ -278,7 +300,7 @@ auto hand_over::on_read(time_point now, std::uint32_t round, const instance_read
     return result;
   if (!surveyed_round_) {
     surveyed_round_ = round;
-    result.survey = survey_pass(now, 1, reading);
+    result.survey = survey_pass(1, reading);
   } else if (reading.is_blocked
              && (has_awaiting_child(reading) || (is_past_work() && !reading.has_children))) {
     result.work = work_left::waiting;
@@ -288,15 +310,12 @@ auto hand_over::on_read(time_point now, std::uint32_t round, const instance_read
   return result;
 }
 
-survey_order hand_over::survey_pass(time_point now, int pass,
-                                    const instance_reading& reading) const {
+survey_order hand_over::survey_pass(int pass, const instance_reading& reading) const {
   // Behind the exit message, a survey only waits for backlogs, such as a child's last writes.
   const bool seeks_work = attempt_ && !is_past_work();
   // An instance may send itself messages for ever. The next one goes on with an alarm that is due.
   const auto& alarm = reading.alarm;
-  const bool is_patient = seeks_work
-                          && now < attempt_->own_messages_until.value_or(time_point::max())
-                          && (alarm.due_ms == 0 || alarm.due_ms > alarm.now_ms);
+  const bool is_patient = seeks_work && (alarm.due_ms == 0 || alarm.due_ms > alarm.now_ms);
   return {.is_for_hand_over = true,
           .pass = pass,
           .asks_children = !seeks_work || !reading.quits_when_ready,
@@ -304,25 +323,18 @@ survey_order hand_over::survey_pass(time_point now, int pass,
           .returns_waiters = seeks_work && reading.is_durable && pass == 1};
 }
 
-auto hand_over::on_surveyed(time_point now, const hand_over_limits& limits,
-                            const survey_result& result, const instance_reading& reading)
-  -> finding {
+auto hand_over::on_surveyed(time_point now, const survey_result& result,
+                            const instance_reading& reading) -> finding {
   auto work = work_that_counts(result.found, reading);
   if (is_offered() && !is_past_work() && reading.runs_jobs)
     work |= work_kind::own_requests;
-  finding found{.work = work_left::waiting,
+  finding found{.work = work == 0 ? work_left::none : work_left::waiting,
                 .round = std::exchange(surveyed_round_, std::nullopt).value_or(0)};
-  if (work == 0)
-    found.work = work_left::none;
-  else if (work == work_kind::messages)
-    found.work = work_left::backlog;
   // It may have begun before a passage, or in an offer that was called off.
   if (!attempt_ || found.round != round_)
     return found;
   attempt_->work = work;
   attempt_->awaited_replies = result.awaited_replies;
-  if (!attempt_->own_messages_until)
-    attempt_->own_messages_until = now + limits.move_timeout() / 10;
   if (found.work == work_left::waiting || is_past_work())
     note_open_work(now, reading);
   return found;
@@ -341,14 +353,18 @@ void hand_over::note_open_work(time_point now, const instance_reading& reading) 
 
 // -- step 3: exiting ------------------------------------------------------------------------------
 
-auto hand_over::begin_exiting(time_point now, const hand_over_limits& limits, bool is_finished)
-  -> decision {
-  attempt_->step = exiting{.is_finished = is_finished};
+auto hand_over::begin_exiting(time_point now, const hand_over_limits& limits, work_left work,
+                              bool overtakes) -> decision {
+  const bool is_finished = work == work_left::none;
+  attempt_->step =
+    exiting{.is_finished = is_finished,
+            .cuts_own_messages = !is_finished && (attempt_->work & work_kind::messages) != 0};
   ++round_;
   restart_clock(now);
   const auto rule = limits.rule(kind(), hand_over_obstacle::ignored_exit);
   const auto time_left = std::clamp(limits.leave().kill_at, now, now + rule.after) - now;
-  send_exit result{now + limits.exit_check_interval(), !is_finished, time_left};
+  send_exit result{now + limits.exit_check_interval(), !is_finished, time_left,
+                   overtakes && !canary("EXIT_WAITS_BEHIND_BACKLOG")};
   if (canary("MOVE_HAS_NO_TIME_LIMIT") && !is_offered())
     result.wake_at.reset();
   return result;
@@ -445,7 +461,8 @@ std::string hand_over::describe_loss(const lost_work& lost) const {
   std::vector<std::string> losses;
   if (step != nullptr && step->is_overdue)
     losses.emplace_back("it was killed at move_timeout");
-  else if (lost.own_work && (step == nullptr || !step->is_finished))
+  else if (step == nullptr ? lost.own_work
+                           : step->cuts_own_messages || (lost.own_work && !step->is_finished))
     losses.emplace_back("it had to end with work left");
   if (attempt_->has_silent_peer)
     losses.emplace_back("a silent node may still have sent to it");

@@ -6,7 +6,8 @@
 ///    that its messages took, so they are all in the instance's mailbox by then.
 /// 2. `answering`: the host waits until the instance and its children have no work left. That work
 ///    may need a request that a peer holds back, so the host opens a passage, and repeats step 1.
-/// 3. `exiting`: the instance gets its exit message.
+/// 3. `exiting`: the instance gets its exit message. That overtakes a backlog only if the node must
+///    stop.
 ///
 /// No step is cut short while the instance makes progress, unless its node leaves. *Progress* is:
 /// - It, or a child, handles a message that is ahead of a survey. Each survey has only so many.
@@ -65,11 +66,15 @@ class hand_over_limits {
 public:
   /// When the node leaves, these times cut the waits of the table short.
   struct leave_times {
-    /// Every singleton begins a drain, and so does every offer. Reset once that has happened.
-    std::optional<time_point> hand_over_all_at{};
-    /// Step 2 ends.
+    /// Every plain singleton begins a drain, and so does its offer. Reset once that has happened.
+    std::optional<time_point> hand_over_plain_at{};
+    /// The same for durable ones. Plain ones may save through them, so they serve until those have
+    /// ended, or until then.
+    std::optional<time_point> hand_over_durable_at{};
+    /// Step 2 ends for an instance that waits. One with a backlog gets half of the rest.
     time_point exit_at = time_point::max();
-    /// Step 1 ends. A passage may close only at `exit_at`, so peers get a little longer.
+    /// Step 1 ends, unless it has had less than half of its time. A passage may close only at
+    /// `exit_at`, so peers get a little longer.
     time_point let_go_by = time_point::max();
     /// The node kills what is left.
     time_point kill_at = time_point::max();
@@ -106,28 +111,36 @@ public:
     // clang-format on
     return table.at(static_cast<std::size_t>(obstacle)).at(static_cast<std::size_t>(kind));
   }
-  /// Passages, and the wait for the messages that an instance sends itself, take parts of this.
+  /// Passages take parts of this.
   [[nodiscard]] duration move_timeout() const { return move_timeout_; }
   /// How often the host checks an instance that has not quit at its exit message yet.
   [[nodiscard]] duration exit_check_interval() const {
     return std::min(peer_timeout_, move_timeout_) / 2;
   }
 
-  /// The node kills what is left after `grace`. The `leave_times` are 2/3, 3/4, 4/5 and all of it.
+  /// The node kills what is left after `grace`. The `leave_times` are 2/3, 15/16, 3/4, 4/5 and all
+  /// of it.
   void on_leaving(time_point now, duration grace);
-  /// A node that leaves waits no longer for the orders of its drain.
-  void hand_over_all_now(time_point now);
+  /// A node that leaves waits no longer for the orders of its drain. With `keeps_durable`, durable
+  /// singletons outlast the plain ones until the next call, or `hand_over_durable_at`.
+  void hand_over_all_now(time_point now, bool keeps_durable);
   /// The lease ends after `left`. In its last third, the `leave_times` of a node that leaves are
-  /// at most 0, 7/10, 8/10 and all of `left`. A renewal brings those of the grace period back.
+  /// at most 0, 8/10, 1/2, 6/10 and all of `left`. A renewal brings those of the grace period back.
   void on_lease(time_point now, duration left);
-  /// True once for each `hand_over_all_at` that has come.
-  [[nodiscard]] bool take_hand_over_all(time_point now);
+  /// True if `hands_over_all` has just become true for a kind of singleton.
+  [[nodiscard]] bool take_hand_over_all(time_point now, bool has_plain_instances);
 
   [[nodiscard]] bool is_leaving() const { return leave_.has_value(); }
   /// True after `take_hand_over_all`: an instance that starts now is handed over at once.
-  [[nodiscard]] bool hands_over_all() const { return leave_ && !leave_->hand_over_all_at; }
+  [[nodiscard]] bool hands_over_all(bool is_durable) const {
+    return leave_ && !(is_durable ? leave_->hand_over_durable_at : leave_->hand_over_plain_at);
+  }
   /// These times never come unless the node leaves.
   [[nodiscard]] leave_times leave() const { return leave_.value_or(leave_times{}); }
+  /// The middle between `start` and `kill_at`.
+  [[nodiscard]] time_point halfway_from(time_point start) const {
+    return leave_ ? start + (leave_->kill_at - start) / 2 : time_point::max();
+  }
   /// When `on_lease` or `take_hand_over_all` has something to do; time_point::max(): nothing.
   [[nodiscard]] time_point next_wake() const;
 
@@ -140,6 +153,7 @@ private:
   std::optional<leave_times> full_leave_;
   /// The last third of the lease begins then, unless it is renewed.
   std::optional<time_point> lease_short_at_;
+  bool keeps_durable_ = false;
 };
 
 /// The time until the next check of an instance: a quarter of `span`, so that the host is late by
@@ -179,6 +193,8 @@ public:
     std::optional<time_point> wake_at;
     bool has_work_left = false;
     duration time_left{};
+    /// Its node has no time for the rest of its backlog, but it can still save.
+    bool overtakes = false;
   };
   struct kill_instance {};
   /// The hand-over is over, and the instance serves on.
@@ -245,11 +261,10 @@ public:
   [[nodiscard]] finding on_read(time_point now, std::uint32_t round,
                                 const instance_reading& reading);
   /// The order for one pass of that survey.
-  [[nodiscard]] survey_order survey_pass(time_point now, int pass,
-                                         const instance_reading& reading) const;
+  [[nodiscard]] survey_order survey_pass(int pass, const instance_reading& reading) const;
   /// Its last pass has found this.
-  [[nodiscard]] finding on_surveyed(time_point now, const hand_over_limits& limits,
-                                    const survey_result& result, const instance_reading& reading);
+  [[nodiscard]] finding on_surveyed(time_point now, const survey_result& result,
+                                    const instance_reading& reading);
 
   // -- its end ------------------------------------------------------------------------------------
   /// The singleton has ended, and its report awaits an order.
@@ -298,6 +313,8 @@ private:
     bool is_finished = false;
     /// Its time was up, and it was killed.
     bool is_overdue = false;
+    /// It still sent messages to itself.
+    bool cuts_own_messages = false;
   };
 
   /// One hand-over. It is on the heap, because a host may have a million singletons that stay.
@@ -316,9 +333,6 @@ private:
     std::uint64_t awaited_replies = 0;
     /// A child has used up the time of the row `stall`.
     bool has_stalled_child = false;
-    /// The messages that the instance sends itself are work until a tenth of the move timeout after
-    /// its first survey. They may never end.
-    std::optional<time_point> own_messages_until{};
     /// How long the peers took to let go for the first time.
     duration round_trip{};
     std::uint64_t passage_seed = 0;
@@ -337,12 +351,13 @@ private:
                                          const std::vector<awaited_peer>& peers);
   [[nodiscard]] decision on_work_checked(time_point now, const hand_over_limits& limits,
                                          work_left work, bool wants_passage);
+  [[nodiscard]] time_point let_go_by(const hand_over_limits& limits) const;
   void restart_clock(time_point now);
   void note_open_work(time_point now, const instance_reading& reading);
   [[nodiscard]] std::optional<passage_for> try_passage(time_point now,
                                                        const hand_over_limits& limits);
   [[nodiscard]] decision begin_exiting(time_point now, const hand_over_limits& limits,
-                                       bool is_finished);
+                                       work_left work, bool overtakes);
   [[nodiscard]] decision on_exit_checked(time_point now, const hand_over_limits& limits,
                                          bool has_taken_exit);
   [[nodiscard]] decision end_offer(std::string why);

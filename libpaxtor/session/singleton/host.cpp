@@ -64,7 +64,7 @@ void host::report_start(singleton& hosted) {
 void host::start_instance(singleton& hosted) {
   hosted.state = phase::spawning;
   auto& order = hosted.order;
-  const bool durable = durable_types_.contains(order.spec.type);
+  const bool durable = is_durable(hosted);
   if (durable && hosted.first_instance.valid() && !canary("RESTART_FROM_OLD_STATE"))
     output_.emplace_back(
       host_output::load_state{order.name, order.grant, registry::max_cell_bytes});
@@ -100,6 +100,7 @@ void host::on_spawned(time_point now, const term& name, token grant, local_actor
   hosted.used = hosted.retires = false;
   hosted.hand_over.on_spawned();
   by_instance_.emplace(instance, hosted.number);
+  plain_instances_ += is_durable(hosted) ? 0 : 1;
   if (hosted.first_instance.valid()) {
     output_.emplace_back(host_output::restarted{name, grant, hosted.failures, hosted.last_failure,
                                                 hosted.pause, instance});
@@ -110,7 +111,7 @@ void host::on_spawned(time_point now, const term& name, token grant, local_actor
     output_.emplace_back(host_output::kill{name, instance, hosted.stop_cause});
   else if (hosted.hand_over.is_under_way())
     continue_hand_over(now, hosted);
-  else if (hand_over_limits_.hands_over_all())
+  else if (hand_over_limits_.hands_over_all(is_durable(hosted)))
     begin_hand_over(now, hosted, {.reason = stop_reason::drain, .awaits_order = true});
   else if (hosted.state == phase::running)
     answer_waiting(now, hosted);
@@ -147,6 +148,7 @@ std::string host::on_exited(time_point now, local_actor_id instance, bool failed
   if (!failed)
     report_start(*hosted); // Otherwise one that `can_return` has failed to start.
   by_instance_.erase(instance);
+  plain_instances_ -= is_durable(*hosted) ? 0 : 1;
   hosted->instance = {};
   // An instance that has run for as long as the longest pause has recovered.
   if (now - hosted->spawned_at >= hosted->times.max_backoff)
@@ -162,6 +164,7 @@ std::string host::on_exited(time_point now, local_actor_id instance, bool failed
     finish(now, *hosted, false, std::string{ended_retired});
   else
     finish(now, *hosted, false, reason);
+  hand_over_all(now);
   return loss;
 }
 
@@ -400,10 +403,10 @@ std::optional<survey_order> host::on_surveyed(time_point now, local_actor_id ins
   if (hosted == nullptr)
     return std::nullopt;
   if (needs_another_pass(result, reading))
-    return result.is_for_hand_over ? hosted->hand_over.survey_pass(now, result.pass + 1, reading)
+    return result.is_for_hand_over ? hosted->hand_over.survey_pass(result.pass + 1, reading)
                                    : idle_survey_pass(result.pass + 1, reading);
   if (result.is_for_hand_over) {
-    const auto found = hosted->hand_over.on_surveyed(now, hand_over_limits_, result, reading);
+    const auto found = hosted->hand_over.on_surveyed(now, result, reading);
     on_requests_checked(now, instance, found.work, found.round);
   } else {
     const bool active = work_that_counts(result.found, reading) != 0 || reading.has_new_message
@@ -426,8 +429,7 @@ void host::set_timer(singleton& hosted, std::optional<time_point> due) {
 void host::tick(time_point now) {
   if (early_until_ <= now)
     deny_early_requests();
-  if (hand_over_limits_.take_hand_over_all(now))
-    hand_over_all(now);
+  hand_over_all(now);
   for (auto left = limits_.timers_at_once;
        left > 0 && !timers_.empty() && timers_.begin()->first <= now; --left) {
     auto& hosted = all_.at(timers_.begin()->second);

@@ -106,14 +106,17 @@ public:
   /// handles.
   void on_session_over();
   /// The node drains itself, and kills what is left after `grace`. Every instance is asked to exit
-  /// before the last quarter of that time, also one that the cluster does not move.
+  /// in time for its last save, also one that the cluster does not move.
   void on_leaving(time_point now, duration grace) { hand_over_limits_.on_leaving(now, grace); }
   /// After `on_leaving`: the next `tick` hands over every singleton, also those without an order.
-  void on_no_successor(time_point now) { hand_over_limits_.hand_over_all_now(now); }
+  /// Durable ones follow when the plain ones have ended, and a call is without `keeps_durable`.
+  void on_no_successor(time_point now, bool keeps_durable = false) {
+    hand_over_limits_.hand_over_all_now(now, keeps_durable);
+  }
   /// The instances are killed after `left` unless the lease is renewed. If the voters stop along
   /// with this node, that comes long before the end of its grace period. So a host that leaves
   /// hands over all singletons in the last third of its lease. One with work left gets its exit
-  /// message only in the last tenth, because the voters may come back. Call it before each `tick`.
+  /// message only halfway through that, because the voters may come back. Call it before `tick`.
   void on_lease(time_point now, duration left) { hand_over_limits_.on_lease(now, left); }
 
   // -- from instances -----------------------------------------------------------------------------
@@ -183,6 +186,7 @@ public:
   [[nodiscard]] bool is_leaving() const { return hand_over_limits_.is_leaving(); }
   /// True if an instance runs, or is being made.
   [[nodiscard]] bool has_instances() const;
+  [[nodiscard]] bool has_plain_instances() const { return plain_instances_ > 0; }
   [[nodiscard]] bool is_handed_over(local_actor_id instance) const;
   [[nodiscard]] bool is_offered(local_actor_id instance) const;
   /// A survey for a hand-over is under way.
@@ -265,6 +269,9 @@ private:
   [[nodiscard]] const singleton* find(const term& name, token grant) const;
   [[nodiscard]] singleton* find(local_actor_id instance);
   [[nodiscard]] const singleton* find(local_actor_id instance) const;
+  [[nodiscard]] bool is_durable(const singleton& hosted) const {
+    return durable_types_.contains(hosted.order.spec.type);
+  }
   void set_timer(singleton& hosted, std::optional<time_point> due);
   void on_timer(time_point now, singleton& hosted);
 
@@ -301,6 +308,7 @@ private:
   void continue_hand_over(time_point now, singleton& hosted);
   void on_hand_over_timer(time_point now, singleton& hosted);
   void open_passages(singleton& hosted, passage_for senders);
+  /// Begins the hand-overs that the node's leave wants by now.
   void hand_over_all(time_point now);
   /// The peers that wait for a passage to it. It forgets them.
   std::set<peer_id> take_passage_requests(const singleton& hosted);
@@ -331,6 +339,7 @@ private:
   std::size_t peers_asked_ = 0;
   /// How many singletons are being handed over.
   std::size_t leaving_ = 0;
+  std::size_t plain_instances_ = 0;
   /// It was full, and has lacked room ever since.
   bool makes_room_ = false;
   std::vector<host_output::any> output_;

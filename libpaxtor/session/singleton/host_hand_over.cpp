@@ -42,9 +42,12 @@ void host::on_offer(time_point now, singleton& hosted, index offer, const std::s
 }
 
 void host::hand_over_all(time_point now) {
+  if (!hand_over_limits_.take_hand_over_all(now, has_plain_instances()))
+    return;
   // None is destroyed here, because each report awaits an order.
   for (auto& [number, hosted] : all_) {
-    if (hosted.stopped || !hosted.instance.valid())
+    if (hosted.stopped || !hosted.instance.valid()
+        || !hand_over_limits_.hands_over_all(is_durable(hosted)))
       continue;
     const bool has_begun = hosted.hand_over.is_under_way();
     if (!has_begun || hosted.hand_over.is_offered())
@@ -152,8 +155,8 @@ void host::carry_out(time_point now, singleton& hosted, const hand_over::decisio
                },
                [&](const hand_over::send_exit& x) {
                  PAXTOR_CHECK("I56", hosted.holders.empty());
-                 output_.emplace_back(host_output::ask_to_exit{order.name, hosted.instance, reason,
-                                                               x.has_work_left, x.time_left});
+                 output_.emplace_back(host_output::ask_to_exit{
+                   order.name, hosted.instance, reason, x.has_work_left, x.time_left, x.overtakes});
                  set_timer(hosted, x.wake_at);
                },
                [&](const hand_over::kill_instance&) {

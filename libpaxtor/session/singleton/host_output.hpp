@@ -77,6 +77,8 @@ struct ask_to_exit {
   bool requests_open = false;
   /// Until it is killed.
   duration time_left{};
+  /// The message goes ahead of the mailbox instead, and what handles have put there is dropped.
+  bool overtakes = false;
 };
 
 /// End the instance at once.

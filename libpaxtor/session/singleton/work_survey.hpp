@@ -40,7 +40,8 @@ enum class work_left : std::uint8_t {
   none,
   /// Messages that they have not got to yet. Also the answer while a check has no result.
   backlog,
-  /// They wait for another actor, for example for its reply.
+  /// They wait for another actor, for example for its reply, or the instance keeps sending
+  /// messages to itself. Neither can be told from work without end.
   waiting,
 };
 

@@ -5,7 +5,9 @@
 #include <caf/config.hpp>
 #include <caf/scheduled_actor.hpp>
 
+#include "net/caf/runtime/mailbox_mark.hpp"
 #include "net/caf/runtime/types.hpp"
+#include "net/caf/runtime/version.hpp"
 
 #if CAF_VERSION_MAJOR >= 1
 #include <atomic>
@@ -23,6 +25,18 @@
 #endif
 
 namespace paxtor::net {
+
+void send_ahead(const caf::strong_actor_ptr& actor, const caf::message& message) {
+  if (caf_version >= 10000 || blocks(actor)) {
+    actor->enqueue(
+      make_element(nullptr, caf::make_message_id(caf::message_priority::high), message), nullptr);
+    return;
+  }
+  look_past_await(actor, [message](caf::scheduled_actor& self) {
+    handle_next(self, message);
+    put_mark(self, [] {});
+  });
+}
 
 #if CAF_VERSION_MAJOR < 1
 

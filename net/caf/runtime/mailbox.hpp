@@ -18,6 +18,10 @@ void let_urgent_messages_overtake(caf::actor_system_config& cfg);
 /// REQUIRES: another message of normal priority follows.
 void handle_next(caf::scheduled_actor& self, caf::message message);
 
+/// A local actor gets `message` ahead of its backlog, once it is in no `.await`. Any thread may
+/// call it.
+void send_ahead(const caf::strong_actor_ptr& actor, const caf::message& message);
+
 /// It includes those that are skipped. Only `self` may call it, in `look_past_await`.
 [[nodiscard]] std::size_t waiting_messages_of(caf::scheduled_actor& self);
 /// The first message of normal priority that `self` has put aside, or null. As above.

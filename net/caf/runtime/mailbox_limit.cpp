@@ -54,6 +54,15 @@ struct mailbox_limit::state final : backlog {
       report_lost();
   }
 
+  /// The turn of `message` has come. True: it counts as lost, and must not be handled.
+  [[nodiscard]] bool drops(const caf::mailbox_element& message) {
+    if (!drops_backlog.load(std::memory_order_relaxed)
+        || (!wants_answer(message) && !is_lost_silently(message)))
+      return false;
+    count_lost(1);
+    return true;
+  }
+
   std::uint64_t report_lost() {
     has_reported = true;
     const auto count = lost.exchange(0);
@@ -75,6 +84,7 @@ struct mailbox_limit::state final : backlog {
   std::atomic<std::uint64_t> lost = 0;
   std::atomic<bool> has_reported = false;
   std::atomic<bool> is_in_turn = false;
+  std::atomic<bool> drops_backlog = false;
   std::shared_ptr<session::admitted_request> current_request;
   /// Of the last call that was admitted with one.
   std::atomic<time_point> newest_deadline{};
@@ -108,12 +118,13 @@ public:
   [[nodiscard]] bool is_request() const { return is_request_; }
   [[nodiscard]] state& limit() const { return state::of(share_); }
 
-  /// The turn of `call` has come. True: it is answered, and must not run.
+  /// The turn of `call` has come. True: it is answered or dropped, and must not run.
   [[nodiscard]] bool refuse_if_late(caf::mailbox_element& call) const {
+    const bool is_dropped = limit().drops(call);
     if (!wants_answer(call))
-      return false;
+      return is_dropped;
     // CAF answers in the name of an actor that has quit, which would look like a handler's reply.
-    if (limit().actor->getf(caf::abstract_actor::is_shutting_down_flag)) {
+    if (is_dropped || limit().actor->getf(caf::abstract_actor::is_shutting_down_flag)) {
       const auto why = instance_is_ending();
       refuse(call, caf_version < 10000 ? why : corrected_reply(why), nullptr);
       return true;
@@ -244,7 +255,9 @@ public:
     end_turn();
     if (next != nullptr && next->enqueue_time == tag) {
       current_tagged_ = next;
-    } else if (next != nullptr && has_any_) {
+      return !limit_->drops(*next);
+    }
+    if (next != nullptr && has_any_) {
       const std::lock_guard guard{mutex_};
       current_ = waiting_.extract(next);
       has_any_ = !waiting_.empty();
@@ -364,6 +377,10 @@ bool mailbox_limit::wants_sizes() const {
 void mailbox_limit::count_children() {
   auto& limit = state::of(state_);
   limit.children.refresh(*limit.instance);
+}
+
+void mailbox_limit::drop_backlog() {
+  state::of(state_).drops_backlog = true;
 }
 
 bool mailbox_limit::is_in_turn() const {

@@ -59,6 +59,10 @@ public:
   /// With CAF 0.17, true while the instance handles a counted message. It adds to `runs_handler`.
   [[nodiscard]] bool is_in_turn() const;
 
+  /// From now on, an event-based instance handles no counted message. They count as lost, and
+  /// requests are refused.
+  void drop_backlog();
+
   /// Call it when the instance has ended. Reports the one-way messages that have ended with it as
   /// dropped, and returns their number. Those that come later are reported at once.
   std::uint64_t report_lost();
