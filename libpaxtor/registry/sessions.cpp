@@ -136,8 +136,10 @@ void sessions::note_end(const session& who, index at, end_reason reason,
   if (known != ended_.end()) {
     // The end of an old session's strict owners does not make a ghost of a newer one welcome (R1).
     note.nth = std::max(note.nth, known->nth);
-    if (!who.open) // kept for strict owners alone, which are not drained
+    if (!who.open) { // kept for strict owners alone, which are not drained
       note.drained = known->drained;
+      note.lost_in_drain = known->lost_in_drain;
+    }
     ended_.erase(known);
   } else if (ended_.size() >= max_ended_remembered) {
     // A node that is cut off stays drained while many others come and go. Most drained ones never
@@ -148,6 +150,11 @@ void sessions::note_end(const session& who, index at, end_reason reason,
     ended_.erase(oldest != newer ? oldest : ended_.begin());
   }
   ended_.push_back(std::move(note));
+}
+
+std::uint64_t sessions::lost_in_drain(node_id node) const {
+  const auto known = std::ranges::find(ended_, node, &ended_session::node);
+  return known != ended_.end() ? known->lost_in_drain : 0;
 }
 
 void sessions::note_reaped(session_id who, index at) {
@@ -393,7 +400,7 @@ void sessions::save(image_writer& out) const {
     out.id(x.at);
     out.number(static_cast<std::uint64_t>(x.reason));
     out.text(x.detail);
-    out.number(x.drained ? 1 : 0);
+    out.number(x.drained ? 1 + x.lost_in_drain : 0);
     out.number(x.reaped.size());
     for (auto at : x.reaped)
       out.id(at);
@@ -430,7 +437,9 @@ bool sessions::load(image_reader& in) {
     x.reason =
       static_cast<end_reason>(in.number_upto(static_cast<std::uint64_t>(end_reason::forced)));
     x.detail = in.text(max_text_bytes);
-    x.drained = in.has(legacy_image) && in.number_upto(1) == 1;
+    const auto drain = in.has(legacy_image) ? in.number() : 0;
+    x.drained = drain > 0;
+    x.lost_in_drain = x.drained ? drain - 1 : 0;
     const auto reaped = in.has(level_0_image) ? in.count() : 0;
     for (std::size_t k = 0; in.ok() && k < reaped; ++k)
       x.reaped.push_back(in.id<index>());

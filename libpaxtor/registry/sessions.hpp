@@ -115,6 +115,8 @@ struct ended_session {
   bool drained = false;
   /// The entries behind `at` that granted what it had left, in order.
   std::vector<index> reaped;
+  /// From level 7 on: the losses of its drain, with the singletons that have ended with it.
+  std::uint64_t lost_in_drain = 0;
 };
 
 /// All sessions. Addresses are stable until `erase`.
@@ -142,6 +144,10 @@ public:
 
   /// How it ended; null: that is not remembered any more.
   [[nodiscard]] const ended_session* end_of(session_id who) const;
+  /// REQUIRES: `note_end` was last called for a drained session.
+  void note_lost_in_drain(std::uint64_t count) { ended_.back().lost_in_drain = count; }
+  /// Of the node's latest session that has ended.
+  [[nodiscard]] std::uint64_t lost_in_drain(node_id node) const;
 
   /// Oldest first.
   [[nodiscard]] const std::deque<ended_session>& ended() const { return ended_; }

@@ -161,6 +161,54 @@ TEST_CASE("R5: a drain counts the hand-overs that lose work, until it is undone"
   CHECK(w.drain("h1").lost == 0);
 }
 
+TEST_CASE("R5: a drain counts the singletons that its node has lost with its lease") {
+  std::uint64_t level = newest_level;
+  SUBCASE("at the newest level") {}
+  SUBCASE("not while a voter may be of 0.9.0") {
+    level = 6;
+  }
+  registry::test::cluster_world w{1, false, level};
+  w.run("a");
+  w.run("b");
+  w.drain("h1");
+  for (const std::uint64_t nth : {2, 3}) {
+    w.expire("h1");
+    w.add_host("h1", false, nth);
+    CHECK(w.drain("h1").lost == (level == 6 ? 0 : 2));
+  }
+  w.ask(drain{w.from(w.caller), "h1", false});
+  w.settle();
+  w.add_host("h2");
+  w.drain("h1");
+  w.settle();
+  w.expire("h1"); // It is empty by now.
+  w.add_host("h1", false, 4);
+  CHECK(w.drain("h1").lost == 0);
+}
+
+TEST_CASE("R5: a move of a rebalance fails if it loses work") {
+  registry::test::cluster_world w{1};
+  w.run("a");
+  w.run("b");
+  w.add_host("h2");
+  const auto step = [&] {
+    report found;
+    REQUIRE(decode(w.ask(rebalance{w.from(w.caller), 10, {}, false}).value, found));
+    return std::get<rebalance_report>(found);
+  };
+  REQUIRE(step().begun == 1);
+  const std::string name = w.state("a") == "moving" ? "a" : "b";
+  std::string reason = "handed over";
+  SUBCASE("without a loss") {}
+  SUBCASE("with a loss") {
+    reason = std::string{singleton_exited::loss_prefix} + "work left";
+  }
+  w.ask(singleton_exited{w.from(w.hosts.at("h1")), key(name), token{w.report(name).token}, false,
+                         reason});
+  w.check_image();
+  CHECK(step().failed == (reason == "handed over" ? 0 : 1));
+}
+
 TEST_CASE("R5: a node that drains itself starts what no other can host, until it gives that up") {
   std::uint64_t level = newest_level;
   SUBCASE("at the newest level") {}

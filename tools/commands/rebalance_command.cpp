@@ -37,6 +37,15 @@ void print_hosts(const rebalance_report& report) {
     out.print(std::cout);
 }
 
+std::string describe_move(const failed_move& failure) {
+  const auto prefix = registry::singleton_exited::loss_prefix;
+  const bool is_loss = failure.error.starts_with(prefix);
+  return printable(failure.name)
+         + (is_loss ? " did not finish its work on node " : " could not move to node ")
+         + printable(failure.node) + ": "
+         + printable(failure.error.substr(is_loss ? prefix.size() : 0));
+}
+
 int finish_rebalance(const rebalance_args& args, rebalance_report report, std::uint64_t moved) {
   report.begun = moved;
   if (args.given.json) {
@@ -70,9 +79,7 @@ int run_rebalance(const rebalance_args& args, std::chrono::milliseconds patience
                                          detail::make_call(registry::command{step}, patience));
       });
     if (failed_before && report.failed > *failed_before)
-      return complain("the rebalance has stopped, because " + printable(report.last_failure.name)
-                        + " could not move to node " + printable(report.last_failure.node) + ": "
-                        + printable(report.last_failure.error),
+      return complain("the rebalance has stopped, because " + describe_move(report.last_failure),
                       exit_failure);
     failed_before = report.failed;
     moved += report.begun;
@@ -117,10 +124,10 @@ void add_rebalance_command(CLI::App& app, command_line& line) {
     R"(Moves singletons until each host has its share, which follows its capacity: equal hosts
 that could run the same singletons differ by at most one. It also moves them off voters
 where another node can host them. Each move is as in a drain, so no message is lost. The
-first move that fails stops the command with status 1. --timeout limits the time without
-progress. You can interrupt the command at any time. A plain singleton stays, unless its
-type has the option rebalance, or the cluster is below feature level 7. With the voters'
-option --rebalance-after, the cluster rebalances by itself.
+first move that fails or loses work stops the command with status 1. --timeout limits the
+time without progress. You can interrupt the command at any time. A plain singleton stays,
+unless its type has the option rebalance, or the cluster is below feature level 7. With
+the voters' option --rebalance-after, the cluster rebalances by itself.
 
 Example, after a rolling restart:
   paxtor rebalance --rate 20)");

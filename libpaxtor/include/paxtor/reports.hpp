@@ -694,7 +694,8 @@ struct rebalance_report {
   /// True if this step has looked at the last singleton. Otherwise go on with `next`.
   bool pass_complete = false;
   std::string next;
-  /// Moves that have failed since the cluster began, and the latest of them.
+  /// Moves that have failed since the cluster began, and the latest of them. From feature level 7
+  /// on, a move of a rebalance also fails if it loses work. Its `node` is then the former host.
   std::uint64_t failed = 0;
   failed_move last_failure;
   /// By node: the singletons that it will host after these moves. The first 1000 hosts.

@@ -298,6 +298,16 @@ void mover::on_host_ended(index at, const session& node, end_reason reason,
   on_host_changed(at, node);
   if (has_offers())
     crashes_.on_end(at, node, reason, detail);
+  if (!node.drained || reason == end_reason::left || sessions_.level() < drain_losses_level)
+    return;
+  const auto losses = losses_.find(node.id);
+  sessions_.note_lost_in_drain(node.hosted.size()
+                               + (losses != losses_.end() ? losses->second.failed : 0));
+}
+
+void mover::resume_drain(const session& opened) {
+  if (const auto lost = opened.drained ? sessions_.lost_in_drain(opened.node) : 0; lost > 0)
+    losses_[opened.id] = {lost, {{{}, opened.name, "the node lost its lease during the drain"}}};
 }
 
 void mover::on_declined(index at, name_it entry, const move_declined& report, effect_list& out) {
@@ -319,8 +329,13 @@ void mover::on_exited(name_it entry, const std::string& reason) {
   const auto& host = *sessions_.find(record.host());
   if (is_moved_by_leader(record))
     set_back({brief(name.text()), host.name, reason});
-  if (sessions_.drained().contains(host.id) && sessions_.level() >= drain_losses_level
-      && !canary("DRAIN_HIDES_LOSS"))
+  if (sessions_.level() < drain_losses_level)
+    return;
+  if (const auto* move = record.move(); move != nullptr && move->cause == move_cause::rebalance) {
+    ++failed_moves_;
+    last_failed_move_ = {brief(name.text()), host.name, reason};
+  }
+  if (sessions_.drained().contains(host.id) && !canary("DRAIN_HIDES_LOSS"))
     losses_[host.id].add(
       {brief(name.text()), host.name, reason.substr(singleton_exited::loss_prefix.size())});
 }

@@ -43,6 +43,8 @@ public:
   /// An operator wants `host` empty: `sweep` moves what can be hosted elsewhere. With `on` false
   /// no further move begins. A drain that has halted goes on only with `retry`.
   void drain(index at, session& host, bool on, bool retry);
+  /// A drain outlasts a session of its node, and so do its losses.
+  void resume_drain(const session& opened);
   /// `host` takes singletons from now on: `sweep` may move there what stayed on drained nodes.
   void offer(const session& host);
   /// Looks for a host for at most `most` singletons of drained nodes, and for one of each at least.

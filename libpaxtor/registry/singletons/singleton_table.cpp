@@ -104,6 +104,7 @@ void singleton_table::open_session(index at, const session& opened, std::uint64_
   for (const auto entry : names_.timers().quarantined_for(opened.node))
     handle(at, entry, trigger::silent_node_returned{}, out);
   mover_.on_host_changed(at, opened);
+  mover_.resume_drain(opened);
   mover_.offer(opened);
   mover_.sweep(at, most, out);
 }
