@@ -352,7 +352,7 @@ public:
 
   /// Leaves in good order. For up to 8 s, `with_lock` functions may finish, and singletons handle
   /// their mailboxes and get their exit messages, whether another host can take them or not. It
-  /// waits up to 3 s for plain messages that this node has sent to singletons, stops what it owns,
+  /// waits as long for plain messages that this node has sent to singletons, stops what it owns,
   /// and closes its session within about a second. Then it waits up to 10 s until other nodes have
   /// read its queued messages and replies. Also done when the actor system ends, and before
   /// SIGTERM or Ctrl-C ends the process. Further requests fail with not_joined.
