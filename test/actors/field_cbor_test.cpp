@@ -128,7 +128,7 @@ struct new_row {
 
 PAXTOR_MESSAGE(field_samples::scalars, flag, letter, i8, u8, i16, u16, i32, u32, i64, u64, single,
                a_name_that_has_more_than_23_letters, Text, when)
-PAXTOR_MESSAGE(field_samples::part, weight, note, weight)
+PAXTOR_PARTIAL_MESSAGE(field_samples::part, weight, note)
 PAXTOR_MESSAGE(field_samples::nothing)
 PAXTOR_MESSAGE(field_samples::chain, next, by_number, rest)
 PAXTOR_MESSAGE(field_samples::by_function)
@@ -451,7 +451,7 @@ TEST_CASE("field cbor: the depth has the limit of the tree, also inside of a fie
   CHECK(outcomes.size() == 2);
 }
 
-TEST_CASE("field cbor: a value is its default only if the trees are equal") {
+TEST_CASE("field cbor: a value is its default only if the bytes are equal") {
   const auto format = format_of<part>();
   const auto is_omitted = [&format](const part& value) -> std::optional<bool> {
     const auto bytes = format.encode_directly(&value, true);
@@ -459,10 +459,10 @@ TEST_CASE("field cbor: a value is its default only if the trees are equal") {
   };
   CHECK((is_omitted({.unlisted = 5}) == true));
   CHECK((is_omitted({.note = ""}) == false));
-  CHECK(!is_omitted({.weight = -0.0}).has_value());
-  CHECK(!is_omitted({.weight = std::numeric_limits<double>::quiet_NaN()}).has_value());
+  CHECK((is_omitted({.weight = -0.0}) == false));
+  CHECK((is_omitted({.weight = std::numeric_limits<double>::quiet_NaN()}) == false));
   const chain with_tree;
-  CHECK(!format_of<chain>().encode_directly(&with_tree, true).has_value());
+  CHECK(format_of<chain>().encode_directly(&with_tree, true).value().empty());
 }
 
 TEST_CASE("field cbor: other schemas, and a value that is not read back, are left to the tree") {
