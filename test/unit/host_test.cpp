@@ -128,8 +128,8 @@ struct fixture {
   void ignore_exit_message() {
     for (int checks = 0; checks < 100; ++checks) {
       wake();
-      const auto check = take_one<out::check_requests>();
-      host.on_requests_checked(now, check.instance, work_left::none, check.round);
+      for (const auto& check : take<out::check_requests>())
+        host.on_requests_checked(now, check.instance, work_left::none, check.round);
       (void)take<out::check_requests>();
       if (std::ranges::any_of(outputs, [](const out::any& output) {
             return std::holds_alternative<out::kill>(output)
