@@ -42,7 +42,7 @@ sigterm_watch::settings drain_at_process_end(const std::shared_ptr<node>& joined
           .exit_patience = exit_drain_patience + options.drain_on_sigterm + options.shutdown_delay};
 }
 
-/// ERRORS: cannot_open: no thread or descriptor is left.
+/// ERRORS: cannot_open: no thread is left.
 caf::error start_sigterm_watch(std::unique_ptr<sigterm_watch>& watch,
                                sigterm_watch::settings chosen) {
   try {

@@ -5,18 +5,18 @@
 #include <atomic>
 #include <cerrno>
 #include <chrono>
+#include <climits>
 #include <csignal>
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
 #include <mutex>
 #include <stdexcept>
-#include <system_error>
 #include <utility>
-#include <vector>
 
+#include <linux/futex.h>
 #include <poll.h>
-#include <sys/eventfd.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "actors/common/boot_clock.hpp"
@@ -36,8 +36,6 @@ constexpr std::chrono::milliseconds last_log_patience{500};
 /// What all watches of the process share about one signal.
 struct watched_signal {
   const int number;
-  /// Readable from the signal's arrival on. It is never closed, since the handler may be using it.
-  std::atomic<int> arrived{-1};
   std::atomic<bool> has_arrived{false};
   std::atomic<std::size_t> watches{0};
   std::atomic<bool> is_insisted_on{false};
@@ -53,7 +51,7 @@ constexpr std::array watched_stop_signals{&watched_sigterm, &watched_sigint};
 /// 0: no signal has arrived.
 constinit std::atomic<std::int64_t> first_signal_ns{0};
 constinit std::mutex watched_signals_mutex;
-/// The process that made the descriptors. A forked child must not wake its parent.
+/// The process that has the watches. A forked child has none of their threads.
 constinit std::atomic<pid_t> watching_process{0};
 
 enum class exit_kind : std::uint8_t { none, drains, is_too_late };
@@ -61,8 +59,6 @@ enum class exit_kind : std::uint8_t { none, drains, is_too_late };
 /// What a thread that calls `exit` shares with the watches. That thread takes no lock and allocates
 /// nothing, because many programs call `exit` in a signal handler.
 struct watched_exit {
-  /// Readable from the call of `exit` on.
-  std::atomic<int> called{-1};
   std::atomic<exit_kind> kind{exit_kind::none};
   /// The watches whose threads have not finished.
   std::atomic<std::size_t> watches{0};
@@ -72,17 +68,22 @@ struct watched_exit {
 
 constinit watched_exit watched_process_exit;
 
-/// The `wake_` of each watch. Requires `watched_signals_mutex`, and outlives all statics.
-std::vector<int>& watch_wake_descriptors() {
-  static auto& descriptors = *new std::vector<int>;
-  return descriptors;
+/// Counts the calls of `take_default_signals`.
+constinit std::atomic<std::uint32_t> signal_take_requests{0};
+
+/// A futex on which all watches wait. A descriptor could never be closed, since a handler may be
+/// using it, and a signal handler may not call `notify_all`.
+constinit std::atomic<std::uint32_t> signal_watch_wakeups{0};
+
+/// Safe in a signal handler.
+void wake_signal_watches() {
+  ++signal_watch_wakeups;
+  syscall(SYS_futex, &signal_watch_wakeups, FUTEX_WAKE_PRIVATE, INT_MAX, nullptr, nullptr, 0);
 }
 
-int make_event_descriptor() {
-  const int result = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  if (result < 0)
-    throw std::system_error{errno, std::generic_category(), "eventfd"};
-  return result;
+/// Returns at once if the count is not `seen` any more, and may return early.
+void await_signal_watch_wakeup(std::uint32_t seen) {
+  syscall(SYS_futex, &signal_watch_wakeups, FUTEX_WAIT_PRIVATE, seen, nullptr, nullptr, 0);
 }
 
 /// Safe in a signal handler.
@@ -133,7 +134,7 @@ void await_watches_at_exit(exit_kind kind) {
   const auto patience = kind == exit_kind::drains ? shared.patience.load() : last_log_patience;
   const auto start = std::chrono::steady_clock::now();
   suspend_default_sigpipe();
-  (void)eventfd_write(shared.called, 1);
+  wake_signal_watches();
   // This thread may hold a mutex that a watch needs.
   while (shared.watches > 0
          && std::chrono::floor<std::chrono::milliseconds>(std::chrono::steady_clock::now() - start)
@@ -168,15 +169,12 @@ void prepare_process_for_watches() {
   if (watching_process == getpid())
     return;
   for (auto* watched : watched_stop_signals) {
-    watched->arrived = make_event_descriptor();
     watched->watches = 0;
     watched->has_arrived = false;
   }
   first_signal_ns = 0;
-  watched_process_exit.called = make_event_descriptor();
   watched_process_exit.kind = exit_kind::none;
   watched_process_exit.watches = 0;
-  watch_wake_descriptors().clear();
   watching_process = getpid();
 }
 
@@ -199,7 +197,7 @@ void take_watched_signal(watched_signal& watched) {
     }
     suspend_default_sigpipe();
     watched.has_arrived = true;
-    (void)eventfd_write(watched.arrived, 1);
+    wake_signal_watches();
     // The last watch may have ended meanwhile.
     if (watched.watches > 0 || !watched.has_arrived.exchange(false))
       return;
@@ -255,8 +253,6 @@ void remove_signal_watch(watched_signal& watched) {
       next == SIG_DFL || next == SIG_IGN)
     die_of_watched(watched.number);
   restore_default_sigpipe();
-  eventfd_t ignored = 0;
-  (void)eventfd_read(watched.arrived, &ignored);
   first_signal_ns = 0;
   guard.unlock();
   ::kill(getpid(), watched.number);
@@ -264,47 +260,38 @@ void remove_signal_watch(watched_signal& watched) {
 
 } // namespace
 
-sigterm_watch::sigterm_watch(settings chosen)
-    : settings_(std::move(chosen)), wake_(make_event_descriptor()) {
-  bool is_counted = false;
+sigterm_watch::sigterm_watch(settings chosen) : settings_(std::move(chosen)) {
+  {
+    const std::lock_guard guard{watched_signals_mutex};
+    prepare_process_for_watches();
+    auto& shared = watched_process_exit;
+    shared.patience = shared.watches++ == 0
+                        ? settings_.exit_patience
+                        : std::max(shared.patience.load(), settings_.exit_patience);
+  }
+  take_requests_ = signal_take_requests;
+  take_signals(settings_.insists);
   try {
-    {
-      const std::lock_guard guard{watched_signals_mutex};
-      prepare_process_for_watches();
-      watch_wake_descriptors().push_back(wake_);
-      auto& shared = watched_process_exit;
-      shared.patience = shared.watches++ == 0
-                          ? settings_.exit_patience
-                          : std::max(shared.patience.load(), settings_.exit_patience);
-      is_counted = true;
-    }
-    take_signals(settings_.insists);
     // It blocks all signals, so that a program that waits for them with `sigwait` gets them.
     thread_ = net::quiet_thread([this] {
       await_stop();
       finish();
     });
   } catch (const std::runtime_error&) {
-    if (is_counted)
-      finish();
-    close(wake_);
+    finish();
     throw;
   }
 }
 
 sigterm_watch::~sigterm_watch() {
   is_ending_ = true;
-  (void)eventfd_write(wake_, 1);
+  wake_signal_watches();
   thread_.join();
-  close(wake_);
 }
 
 void sigterm_watch::take_default_signals() {
-  if (getpid() != watching_process)
-    return;
-  const std::lock_guard guard{watched_signals_mutex};
-  for (const int wake : watch_wake_descriptors())
-    (void)eventfd_write(wake, 1);
+  ++signal_take_requests;
+  wake_signal_watches();
 }
 
 void sigterm_watch::take_signals(bool insists) {
@@ -319,17 +306,11 @@ void sigterm_watch::take_signals(bool insists) {
 
 void sigterm_watch::await_stop() {
   while (true) {
-    std::array<pollfd, 4> events{{{-1, POLLIN, 0},
-                                  {-1, POLLIN, 0},
-                                  {watched_process_exit.called, POLLIN, 0},
-                                  {wake_, POLLIN, 0}}};
-    for (std::size_t i = 0; i < has_taken_.size(); ++i)
-      if (has_taken_.at(i))
-        events.at(i).fd = watched_stop_signals.at(i)->arrived;
-    if (poll(events.data(), events.size(), -1) <= 0)
-      continue;
+    const auto wakeups = signal_watch_wakeups.load();
+    // First, so that a signal that came before the destructor gets its drain.
+    const bool is_ending = is_ending_;
     for (std::size_t i = 0; i < has_taken_.size(); ++i) {
-      if (events.at(i).revents != 0) {
+      if (has_taken_.at(i) && watched_stop_signals.at(i)->has_arrived) {
         settings_.on_stop(watched_stop_signals.at(i)->number);
         return;
       }
@@ -342,11 +323,12 @@ void sigterm_watch::await_stop() {
       net::flush_log(last_log_patience);
       return;
     }
-    eventfd_t ignored = 0;
-    (void)eventfd_read(wake_, &ignored);
-    if (is_ending_)
+    if (is_ending)
       return;
-    take_signals(false);
+    if (const auto latest = signal_take_requests.load();
+        std::exchange(take_requests_, latest) != latest)
+      take_signals(false);
+    await_signal_watch_wakeup(wakeups);
   }
 }
 
@@ -354,8 +336,6 @@ void sigterm_watch::finish() {
   for (std::size_t i = 0; i < has_taken_.size(); ++i)
     if (has_taken_.at(i))
       remove_signal_watch(*watched_stop_signals.at(i));
-  const std::lock_guard guard{watched_signals_mutex};
-  std::erase(watch_wake_descriptors(), wake_);
   --watched_process_exit.watches;
 }
 

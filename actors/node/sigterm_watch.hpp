@@ -6,6 +6,7 @@
 #include <array>
 #include <atomic>
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <thread>
 
@@ -31,7 +32,7 @@ public:
     std::chrono::milliseconds exit_patience{0};
   };
 
-  /// Throws std::runtime_error if no descriptor or thread is left.
+  /// Throws std::runtime_error if no thread is left.
   explicit sigterm_watch(settings chosen);
   /// Waits for an `on_stop` that runs. The last one restores the signals' earlier actions.
   ~sigterm_watch();
@@ -50,8 +51,8 @@ private:
   void finish();
 
   settings settings_;
-  /// Wakes the thread for the destructor, or for `take_default_signals`.
-  int wake_;
+  /// The calls of `take_default_signals` that it has seen.
+  std::uint32_t take_requests_ = 0;
   std::atomic<bool> is_ending_ = false;
   /// SIGTERM and SIGINT. Only the thread uses it once that runs.
   std::array<bool, 2> has_taken_{};
