@@ -42,7 +42,6 @@ std::uint64_t take_cbor_number(cbor_reader& in, std::string_view& rest, cbor_typ
 } // namespace
 
 field_order order_of_fields(const listed_field* fields, std::size_t count) {
-  // A name that is listed twice is written once.
   std::map<std::string_view, std::size_t> by_name;
   for (std::size_t place = 0; place < count; ++place)
     by_name.emplace(fields[place].name, place);
