@@ -40,7 +40,8 @@ voter_side::voter_side(sim_context& all, process& home, model_store& store,
   auto stored = state;
   // Runs that start formed have stored no formation.
   if (!how.joins)
-    stored.formation = {.voters = founders, .formed = true, .level = registry::newest_level};
+    stored.formation = {
+      .cluster = {}, .voters = founders, .formed = true, .level = registry::newest_level};
   stored.snapshot_lost = cells.store && session::has_lost_snapshot(state, *cells.store);
   if (const auto why = session::check_cell_store(state, cells);
       !why.empty() && !stored.snapshot_lost)
