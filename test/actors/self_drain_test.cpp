@@ -451,6 +451,7 @@ TEST_CASE("serve: it takes a signal that the program has reset to its default ac
     const auto served = std::async(std::launch::async, [api] { api.serve(); });
     CHECK(eventually([] { return sigterm_handler() != SIG_DFL; }));
     api.leave();
+    served.wait();
   }
   CHECK((sigterm_handler() == SIG_DFL));
 }
