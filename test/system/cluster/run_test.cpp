@@ -552,6 +552,8 @@ TEST_CASE("run: SIGTERM drains a node, and a second one ends it at once") {
     REQUIRE(eventually(in_time, [&] { return member_inside(nodes)["drained"] == true; }));
     std::unique_ptr<process> relief;
     if (second_signal) {
+      // Two signals within 50 ms count as one.
+      CHECK_FALSE(box.outside->wait(100ms).has_value());
       ::kill(box.init, SIGTERM);
     } else {
       // The bound for guardians does not apply to a drain.
