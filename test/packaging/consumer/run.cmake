@@ -39,7 +39,7 @@ step("install" "${CMAKE_COMMAND}" --install "${BUILD}" ${prefix} --component lib
 
 # The public API and nothing behind it.
 file(GLOB_RECURSE headers RELATIVE "${WORK}/prefix/include" "${WORK}/prefix/include/*")
-set(details "factories|[a-z_]*field[a-z_]*|json_abi|request(s|_checks|_timeout)")
+set(details "callback_actor|factories|[a-z_]*field[a-z_]*|json_abi|request(s|_checks|_timeout)")
 list(FILTER headers EXCLUDE REGEX "^paxtor/((detail/(${details})|[a-z_]+)\\.hpp|paxtor\\.h)$")
 if(headers)
   message(FATAL_ERROR "installed, but not public: ${headers}")
