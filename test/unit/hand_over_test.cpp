@@ -240,6 +240,24 @@ TEST_CASE("hand-over: an order gives an offer the column of that order, and its 
   CHECK(std::get<hand_over::send_exit>(host.last).has_work_left);
 }
 
+TEST_CASE("hand-over: an ignored exit message declines offers only until the next instance") {
+  trial host{hand_over_kind::offer};
+  REQUIRE((host.meet(hand_over_obstacle::ignored_exit).then == reaction::call_off));
+  CHECK_FALSE(host.subject.reason_to_decline(host.limits, true, false, {}).empty());
+  host.subject.on_spawned();
+  CHECK(host.subject.reason_to_decline(host.limits, true, false, {}).empty());
+}
+
+TEST_CASE("hand-over: a renewed lease brings back the shortest grace period") {
+  trial host{hand_over_kind::order};
+  host.limits.on_leaving(host.now, 1min);
+  host.limits.on_lease(host.now, 3s);
+  REQUIRE((host.limits.leave().kill_at == host.now + 3s));
+  host.limits.on_leaving(host.now, 2s);
+  host.limits.on_lease(host.now, 9s);
+  CHECK((host.limits.leave().kill_at == host.now + 2s));
+}
+
 TEST_CASE("hand-over: it waits while open requests become fewer, and not for a poller") {
   trial host{hand_over_kind::order};
   host.release();

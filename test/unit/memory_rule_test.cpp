@@ -214,6 +214,16 @@ TEST_CASE("R21: in the reserve, all queues share a floor, and one flood leaves h
   CHECK(memory_rule{}.on_reading({limit, 0}, 0).floor == 2 * mib);
 }
 
+TEST_CASE("R21: in the second half of the reserve, no backlog raises the floor over its bound") {
+  const auto floor_with = [](std::uint64_t backlogs) {
+    memory_rule rule;
+    (void)rule.on_reading({900 * mib, 100 * mib}, 0);
+    return rule.on_reading({980 * mib, 20 * mib}, backlogs).floor;
+  };
+  CHECK(floor_with(4 * mib) == 5 * mib);
+  CHECK(floor_with(80 * mib) == 10 * mib);
+}
+
 TEST_CASE("R21: an allocator that keeps freed memory leaves the floor") {
   process host;
   host.trims = false;

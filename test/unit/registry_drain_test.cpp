@@ -186,6 +186,20 @@ TEST_CASE("R5: a drain counts the singletons that its node has lost with its lea
   CHECK(w.drain("h1").lost == 0);
 }
 
+TEST_CASE("R5: the losses of a drain outlast the strict owners of the expired session") {
+  registry::test::cluster_world w{1};
+  const auto expired = w.hosts.at("h1");
+  w.run("a");
+  w.lock(expired, 1, {"x"}, acquire_mode::wait, ownership::strict);
+  w.drain("h1");
+  w.expire("h1");
+  REQUIRE_FALSE(w.holder("x").empty());
+  w.apply(close_session{expired, end_reason::left, ""});
+  REQUIRE(w.holder("x").empty());
+  w.add_host("h1", false, 2);
+  CHECK(w.drain("h1").lost == 1);
+}
+
 TEST_CASE("R5: a move of a rebalance fails if it loses work") {
   registry::test::cluster_world w{1};
   w.run("a");
