@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "actors/client/call.hpp"
+#include "actors/common/locked_calls.hpp"
 #include "test/actors/logged_by.hpp"
 #include "test/actors/nodes.hpp"
 
@@ -132,6 +133,17 @@ TEST_CASE("locked work: a loop on valid() ends early, with time and lock for its
   CHECK(log.find("cut short") == std::string::npos);
   CHECK(answer_of<bool>(call).value);
   CHECK(saved_for_job(cluster[0]) == "8");
+}
+
+TEST_CASE("locked work: a function that begins in a stop is valid for half of the time left") {
+  nodes cluster{1, 30s};
+  const caf::scoped_actor worker{*cluster[0].sys};
+  const paxtor::time_point began{1h};
+  paxtor::actors::locked_calls calls;
+  calls.begin_stop(began, began + 10s);
+  REQUIRE(calls.on_call(worker->address(), {.is_in_actor = true}));
+  REQUIRE(calls.on_granted(began + 2s, worker->id(), "job"));
+  CHECK((calls.valid_for(began + 2s, worker->id()) == 4s));
 }
 
 TEST_CASE("locked work: neither a loop on stopping() nor a leader delays a stop") {

@@ -422,6 +422,14 @@ TEST_CASE("exit: the main thread waits for the drain before it destroys any stat
           })
           == 1);
   }
+  SUBCASE("with the longest patience of all watches") {
+    CHECK(status_of_child([&] {
+            const sigterm_watch patient{drains};
+            const sigterm_watch hasty{{}};
+            exit_and_report();
+          })
+          == 1);
+  }
   SUBCASE("not for ever") {
     CHECK(status_of_child([] {
             const sigterm_watch watch{{.on_stop = [](int) { pause(); }, .exit_patience = 10ms}};
