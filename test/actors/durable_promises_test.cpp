@@ -437,6 +437,11 @@ TEST_CASE("erase: a late .then may reply, but not bring the key back") {
   SUBCASE("it edits") {
     then = [](actor self) { self->edit() += 5; };
   }
+  SUBCASE("it edits through an earlier reference") {
+    int* cents = nullptr;
+    REQUIRE(it.ask([&cents](actor self) { return *(cents = &self->edit()); }) == 100);
+    then = [cents](actor) { *cents += 5; };
+  }
   SUBCASE("it puts a row") {
     then = [](actor self) { self->map<int, int>("rows").put(1, 1); };
   }

@@ -267,6 +267,9 @@ TEST_CASE("unannounced edit: the image shows a change of each kind of member") {
     [](all_kinds& x) { std::get<1>(x.parts).count = 1; },
     [](all_kinds& x) { x.tree["list"][1] = "too"; },
     [](all_kinds& x) { x.tree["list"][0] = true; },
+    [](all_kinds& x) {
+      x.tree = nlohmann::json::object({{"last", x.tree["list"]}});
+    },
     [](all_kinds& x) { x.children.emplace_back(); },
     [](all_kinds& x) { x.hidden.emplace(); },
   };
