@@ -198,6 +198,13 @@ private:
 };
 
 /// Some time, in which what must not happen would: the test does not depend on how long it is.
+#ifdef __SANITIZE_THREAD__
+// A worker stands still while ThreadSanitizer matches its first suppressions.
+constexpr auto time_to_read_exit = 15s;
+#else
+constexpr auto time_to_read_exit = 2s;
+#endif
+
 void a_while() {
   std::this_thread::sleep_for(50ms);
 }
@@ -290,12 +297,7 @@ TEST_CASE("host: a user that never answers is waited for so long, and no longer"
 
 TEST_CASE("host: a singleton that does not end when it is asked to is killed in the end") {
   // Time to read the request: the kill would overtake it.
-#ifdef __SANITIZE_THREAD__
-  // A worker stands still while ThreadSanitizer matches its first suppressions.
-  fixture f{"stubborn", {.move_timeout = 15s}};
-#else
-  fixture f{"stubborn", {.move_timeout = 2s}};
-#endif
+  fixture f{"stubborn", {.move_timeout = time_to_read_exit}};
   f.hand_over();
   REQUIRE(f.until("asked"));
   REQUIRE(f.until("ended badly"));
@@ -303,7 +305,7 @@ TEST_CASE("host: a singleton that does not end when it is asked to is killed in 
 }
 
 TEST_CASE("host: an instance that ignores the exit message of an offer serves on with no reason") {
-  fixture f{"stubborn", {.move_timeout = 500ms}};
+  fixture f{"stubborn", {.move_timeout = time_to_read_exit}};
   caf::anon_send(f.host, registry::hand_over{f.name, f.grant, stop_reason::move, paxtor::index{9}});
   REQUIRE(f.until("asked"));
   REQUIRE(f.until("declined"));
