@@ -1,10 +1,13 @@
 // Actors that one batch has woken share a worker, unless one of them is slow.
 
+#include <caf/io/middleman.hpp>
+
 #include "net/caf/runtime/wake_batch.hpp"
 
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <future>
 #include <mutex>
 #include <optional>
 #include <set>
@@ -41,6 +44,10 @@ struct four_workers : caf::actor_system_config {
 /// An actor that gets `true` blocks its worker until `blocked` has reached `blocks_until`.
 struct woken_actors {
   explicit woken_actors(workers kind = workers::idle) : config(kind) {
+    // The I/O thread reads the options while its brokers start.
+    std::promise<void> brokers_run;
+    system.middleman().run_later([&brokers_run] { brokers_run.set_value(); });
+    brokers_run.get_future().wait();
     // Only now, so that CAF starts no profiler.
     if (kind == workers::profiled)
       caf::put(config.content, "scheduler.enable-profiling", true);
