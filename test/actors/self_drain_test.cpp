@@ -312,6 +312,7 @@ TEST_CASE("signals: a node takes one that has its default action, and gives it b
   {
     const nodes cluster{1};
     CHECK((sigterm_handler() != SIG_DFL));
+#ifndef __SANITIZE_THREAD__ // It runs no signal handler in the child of a process with threads.
     // A forked child has no node. Its parent must not hear of its signal.
     const auto child = fork();
     if (child == 0)
@@ -319,6 +320,7 @@ TEST_CASE("signals: a node takes one that has its default action, and gives it b
     int status = 0;
     REQUIRE(waitpid(child, &status, 0) == child);
     CHECK((WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM));
+#endif
   }
   CHECK((sigterm_handler() == SIG_DFL));
 }
@@ -414,6 +416,7 @@ TEST_CASE("exit: the main thread waits for the drain before it destroys any stat
           })
           == 1);
   }
+#ifndef __SANITIZE_THREAD__ // It reports the test's call of exit, which is not safe in a handler.
   SUBCASE("in the program's own signal handler") {
     const scoped_action own{SIGTERM, [](int) { exit_and_report(); }};
     CHECK(status_of_child([&] {
@@ -422,6 +425,7 @@ TEST_CASE("exit: the main thread waits for the drain before it destroys any stat
           })
           == 1);
   }
+#endif
   SUBCASE("with the longest patience of all watches") {
     CHECK(status_of_child([&] {
             const sigterm_watch patient{drains};

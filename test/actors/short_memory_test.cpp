@@ -206,7 +206,12 @@ TEST_CASE_FIXTURE(world, "R21: a mailbox drops nothing after the program's own d
 }
 
 TEST_CASE_FIXTURE(world, "R21: a burst to a starting singleton arrives whole, over a slow link") {
+#ifdef __SANITIZE_THREAD__
+  // More would occupy the I/O thread for so long that it counts as blocked.
+  static constexpr int burst = 24;
+#else
   static constexpr int burst = 300;
+#endif
   gauge::read_from([] { return paxtor::session::memory_reading{0, 4096ULL * mib}; });
   holds_next_start = true;
   texts_taken = 0;
