@@ -1,7 +1,5 @@
 // Actors that one batch has woken share a worker, unless one of them is slow.
 
-#include <caf/io/middleman.hpp>
-
 #include "net/caf/runtime/wake_batch.hpp"
 
 #include <atomic>
@@ -13,6 +11,8 @@
 #include <set>
 #include <thread>
 #include <vector>
+
+#include <caf/io/middleman.hpp>
 
 #include "net/caf/remoting/modules.hpp"
 #include "net/caf/runtime/types.hpp"
