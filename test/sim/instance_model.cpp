@@ -294,6 +294,8 @@ auto instance_model::run_call(const state_call& call, const std::shared_ptr<prom
     change(call);
   else if (random_.chance(20))
     turns_.on_edit(); // It changes nothing.
+  if (call.action == state_call::kind::read && !call.key.empty())
+    all_.states.read(memory_.state, call.key);
   if (!all_.calm && random_.chance(10))
     held_.emplace(turns_.after_save(), held_reply{[](errc) {}, memory_.state, call.asked});
   if (!all_.calm && random_.chance(10))

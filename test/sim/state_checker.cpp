@@ -96,12 +96,16 @@ verdict state_checker::answered(const place& where, turn_id state, instant asked
   return {};
 }
 
+void state_checker::read(turn_id state, const std::string& key) {
+  reads_.emplace(state, key);
+}
+
 verdict state_checker::repeated(const place& where, turn_id state, const std::string& key) {
   ++answers_;
   if (!histories_[where].replaced_at.contains(state))
     return wrong(answers_of_state,
                  about_turn(where.key, state) + " is told to a repeat before it is saved");
-  if (turns_.at(state).change.key != key)
+  if (turns_.at(state).change.key != key && !reads_.contains({state, key}))
     return wrong(counts_once, "a repeat of " + key + " is told " + about_turn(where.key, state)
                                 + ", which another request has made");
   return {};

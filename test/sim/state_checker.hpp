@@ -74,6 +74,8 @@ public:
 
   // -- what callers are told ----------------------------------------------------------------------
   [[nodiscard]] verdict answered(const place& where, turn_id state, instant asked);
+  /// The request with `key` has seen `state` and changed nothing. Its repeat may be told so.
+  void read(turn_id state, const std::string& key);
   [[nodiscard]] verdict repeated(const place& where, turn_id state, const std::string& key);
   /// The caller is told that nothing was changed.
   [[nodiscard]] verdict refused(const place& where, turn_id change);
@@ -118,6 +120,7 @@ private:
   std::map<std::pair<cell_key, token>, turn_id> sent_;
   /// The states behind empty values, by entry: a restored cluster applies the entries again.
   std::map<std::pair<index, token>, turn_id> emptied_;
+  std::set<std::pair<turn_id, std::string>> reads_;
   instant now_ = 0;
   std::uint64_t answers_ = 0;
 };

@@ -110,6 +110,9 @@ TEST_CASE("state checker: a key counts once while it is remembered") {
   CHECK_FALSE(log.save(first));
   CHECK_FALSE(log.checker.repeated(log.where, first, "k"));
   CHECK(rule(log.checker.repeated(log.where, first, "other")) == "counts once");
+  log.checker.read(first, "reader");
+  CHECK_FALSE(log.checker.repeated(log.where, first, "reader"));
+  CHECK(rule(log.checker.repeated(log.where, first, "other")) == "counts once");
   log.checker.read_clock(log.where.key, 99);
   SUBCASE("too early") {
     const auto second = log.run({first, 0, false, "k", 200});
