@@ -197,7 +197,6 @@ private:
   std::shared_future<void> go_;
 };
 
-/// Some time, in which what must not happen would: the test does not depend on how long it is.
 #ifdef __SANITIZE_THREAD__
 // A worker stands still while ThreadSanitizer matches its first suppressions.
 constexpr auto time_to_read_exit = 15s;
@@ -205,6 +204,7 @@ constexpr auto time_to_read_exit = 15s;
 constexpr auto time_to_read_exit = 2s;
 #endif
 
+/// Some time, in which what must not happen would: the test does not depend on how long it is.
 void a_while() {
   std::this_thread::sleep_for(50ms);
 }
