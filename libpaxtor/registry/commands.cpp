@@ -219,6 +219,8 @@ struct validator {
   bool operator()(const acquire& x) const {
     if (x.keys.empty() || x.keys.size() > max_keys_per_acquire)
       return refuse(why, "an acquire has 1 to 64 keys");
+    if (x.enclosing.size() > max_enclosing_owners)
+      return refuse(why, "an acquire names at most 64 enclosing owners");
     if (x.co_holders >= max_holders)
       return refuse(why, "a key has 1 to 4096 holders");
     if (x.delay_ms > max_lock_delay_ms)

@@ -43,6 +43,7 @@ namespace paxtor::registry {
 
 /// Bounds of what one command may carry. Beyond them a command is refused as `status::invalid`.
 inline constexpr std::size_t max_keys_per_acquire = 64;
+inline constexpr std::size_t max_enclosing_owners = 64;
 inline constexpr std::uint32_t max_holders = 4096;
 static_assert(max_holders == paxtor::shared);
 inline constexpr std::uint64_t max_lock_delay_ms = 600'000;
@@ -226,14 +227,18 @@ struct acquire {
   std::uint32_t co_holders = 0;
   /// R14: how long the keys stay taken if the owner ends with its session.
   std::uint64_t delay_ms = 0;
+  /// R3: owners of the same session that cannot end while this request waits.
+  std::vector<local_actor_id> enclosing{};
   [[nodiscard]] std::uint64_t level() const {
+    if (!enclosing.empty())
+      return nested_locks_level;
     return co_holders != 0 || delay_ms != 0 ? shared_locks_level : 0;
   }
   [[nodiscard]] local_actor_id owning_actor() const { return actor; }
   void own_by(local_actor_id caller) { actor = caller; }
   void fields(auto& archive) {
     archive(from, actor, keys, mode, kind, unless_default{note}, unless_default{co_holders},
-            unless_default{delay_ms});
+            unless_default{delay_ms}, unless_default{enclosing});
   }
 };
 

@@ -15,9 +15,11 @@
 namespace paxtor::registry {
 
 /// Raised whenever the bytes change their meaning. It is part of each image. This one is written
-/// at feature level 6. It adds offered moves, their setbacks, and the crashes of hosts (R22).
+/// at feature level 7. It adds the owners that a wait is nested in (R3).
+inline constexpr std::uint64_t level_7_image = 15;
+inline constexpr std::uint64_t image_version = level_7_image;
+/// Written at level 6. It adds offered moves, their setbacks, and the crashes of hosts (R22).
 inline constexpr std::uint64_t level_6_image = 14;
-inline constexpr std::uint64_t image_version = level_6_image;
 /// Written at feature level 5. It adds what the automatic rebalance remembers (R22).
 inline constexpr std::uint64_t level_5_image = 13;
 /// Written at level 4. It has the layout of the next, and may have singletons that are held.

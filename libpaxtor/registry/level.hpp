@@ -19,7 +19,8 @@ namespace paxtor::registry {
 /// - Level 4 adds image 12, and the orders that hold a singleton or redefine it (C20).
 /// - Level 5 adds image 13, shares by capacity, and the command `balance_step` (R22).
 /// - Level 6 adds image 14, moves that a host may decline, and the count of its crashes (R22).
-/// - Level 7 keeps image 14. Keys that spell one id are one lock, and cannot be two singletons.
+/// - Level 7 adds image 15, in which a wait names the owners that it is nested in (R3).
+///   Keys that spell one id are one lock, and cannot be two singletons.
 ///   An operator's rebalance can leave plain singletons alone (R22). Only its owner's node can
 ///   erase an owned entry (F3). A drain counts the hand-overs that have lost work (R5).
 inline constexpr std::uint64_t newest_level = 7;
@@ -29,6 +30,9 @@ inline constexpr std::uint64_t oldest_served_level = 6;
 
 /// F3: below this level, any node can erase an owned entry, and its owner is not told.
 inline constexpr std::uint64_t guarded_entries_level = 7;
+
+/// R3: below this level, the cluster sees no deadlock between nested locks.
+inline constexpr std::uint64_t nested_locks_level = 7;
 
 /// The number of each phase is stored in images.
 enum class cluster_phase : std::uint8_t {

@@ -11,6 +11,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "libpaxtor/base/ids.hpp"
@@ -61,7 +62,11 @@ struct request {
   std::vector<lock_it> keys; ///< all of them, in order
   std::vector<wait> missing; ///< those that its owner does not hold, in order
   std::uint64_t delay_ms = 0;
+  std::vector<local_actor_id> enclosing; ///< as in `acquire`
 };
+
+/// R3: each waiting request under each of its enclosing owners, and its own id.
+using nested_waits = std::map<std::pair<owner_id, index>, const request*>;
 
 /// An acquire whose keys were not all new to its owner when it was granted, so that the grant can
 /// not be read from the locks alone (R4).

@@ -164,6 +164,22 @@ void locks::drop_tally(session_id who) {
     tallies_.erase(pos);
 }
 
+void locks::count_wait(session_id session, const request& added) {
+  ++waiting_;
+  ++tallies_[session].waits;
+  if (canary("NESTED_WAITS_ARE_UNSEEN"))
+    return;
+  for (const auto actor : added.enclosing)
+    nested_.emplace(std::pair{owner_id{session, actor}, added.id}, &added);
+}
+
+void locks::forget_wait(session_id session, const request& ended) {
+  --waiting_;
+  --tallies_[session].waits;
+  for (const auto actor : ended.enclosing)
+    nested_.erase({{session, actor}, ended.id});
+}
+
 // -- acquire --------------------------------------------------------------------------------------
 
 acquire_result locks::acquire_records(index at, owner_id who, seq of, const std::vector<term>& keys,
@@ -197,8 +213,16 @@ acquire_result locks::acquire_records(index at, owner_id who, seq of, const std:
     return grant_now(at, who, of, keys, terms, notes);
   if (mode == acquire_mode::try_once && !reaped_soon)
     return {.code = status::busy, .grant = {}, .cycle = {}, .detail = ""};
-  if (me != owners_.end()) {
-    if (me->second.extra && me->second.extra->waits.size() >= max_waits_per_owner)
+  std::vector<owner_it> waiters;
+  if (me != owners_.end())
+    waiters.push_back(me);
+  for (const auto actor : terms.enclosing)
+    if (const auto outer = owners_.find({who.session, actor});
+        outer != owners_.end() && !has_ended(remains_, outer->first))
+      waiters.push_back(outer);
+  if (!waiters.empty()) {
+    if (me != owners_.end() && me->second.extra
+        && me->second.extra->waits.size() >= max_waits_per_owner)
       return {
         .code = status::invalid,
         .grant = {},
@@ -209,11 +233,12 @@ acquire_result locks::acquire_records(index at, owner_id who, seq of, const std:
     for (std::size_t i = 0; i < keys.size(); ++i) {
       auto pos = found_[i];
       if (pos != locks_.end() && pos->first == keys[i].text() && !holding(pos, me)
-          && !own_place(pos, me))
+          && (me == owners_.end() || !own_place(pos, me)))
         wanted.push_back(pos);
     }
     // R3: refuse what would close a cycle.
-    auto cycle = find_cycle({locks_.end(), owners_.end(), &remains_, &seats_}, me, wanted);
+    auto cycle =
+      find_cycle({locks_.end(), &owners_, &remains_, &seats_, &nested_}, waiters, wanted);
     if (!cycle)
       return {.code = status::invalid,
               .grant = {},
@@ -281,6 +306,7 @@ acquire_result locks::enqueue(index at, owner_id who, seq of, const std::vector<
   req->of = of;
   req->kind = terms.kind;
   req->delay_ms = terms.delay_ms;
+  req->enclosing.assign(terms.enclosing.begin(), terms.enclosing.end());
   req->at = events_.now();
   for (std::size_t i = 0; i < keys.size(); ++i) {
     auto key = found_[i];
@@ -307,9 +333,8 @@ acquire_result locks::enqueue(index at, owner_id who, seq of, const std::vector<
     note_place(*x.queue, req->missing.back().where, 1);
   }
   PAXTOR_CHECK("I14", !ready(*req, me));
+  count_wait(who.session, *req);
   extra_of(me).waits.push_back(std::move(req));
-  ++waiting_;
-  ++tallies_[who.session].waits;
   return {.code = status::queued, .grant = {}, .cycle = {}, .detail = ""};
 }
 
@@ -320,8 +345,7 @@ void locks::grant_request(index at, owner_it me, std::size_t which,
   auto& waits = me->second.extra->waits;
   auto req = std::move(waits[which]);
   waits.erase(waits.begin() + static_cast<std::ptrdiff_t>(which));
-  --waiting_;
-  --tallies_[me->first.session].waits;
+  forget_wait(me->first.session, *req);
   auto missing = req->missing;
   for (const auto& x : missing) {
     if (canary("PART_OF_THE_KEYS") && !may_take(x.key, me)) {
@@ -417,8 +441,7 @@ bool locks::withdraw(index at, owner_id who, seq of, std::vector<grant_note>& no
     return false;
   auto req = std::move(*pos);
   waits.erase(pos);
-  --waiting_;
-  --tallies_[who.session].waits;
+  forget_wait(who.session, *req);
   std::vector<lock_it> touched;
   for (const auto& x : req->missing)
     leave(x, me, touched);
@@ -435,9 +458,8 @@ void locks::drop_waits(owner_it me, std::vector<lock_it>& touched) {
   for (const auto& req : waits) {
     for (const auto& x : req->missing)
       leave(x, me, touched);
+    forget_wait(me->first.session, *req);
   }
-  waiting_ -= waits.size();
-  tallies_[me->first.session].waits -= waits.size();
   waits.clear();
 }
 

@@ -11,6 +11,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -69,6 +70,8 @@ struct lock_terms {
   std::uint32_t holders = 1;
   /// R14. It is the longest that the owner has asked for, key by key.
   std::uint64_t delay_ms = 0;
+  /// As in `acquire`.
+  std::span<const local_actor_id> enclosing{};
 };
 
 /// How much a session has.
@@ -247,6 +250,9 @@ private:
                            lock_terms terms, std::vector<grant_note>& notes);
   acquire_result enqueue(index at, owner_id who, seq of, const std::vector<term>& keys,
                          lock_terms terms);
+  /// Each waiting request begins and ends with these two.
+  void count_wait(session_id session, const request& added);
+  void forget_wait(session_id session, const request& ended);
   void grant_request(index at, owner_it me, std::size_t which, std::vector<grant_note>& notes);
   void settle(index at, owner_it me, std::vector<grant_note>& notes);
   void leave(const wait& from, owner_it me, std::vector<lock_it>& touched);
@@ -315,6 +321,7 @@ private:
   std::size_t key_bytes_ = 0;
   std::uint64_t held_ = 0;
   std::uint64_t waiting_ = 0;
+  nested_waits nested_;
   remains_map remains_;
   std::uint64_t most_ = reaped_at_first;
   bool paused_ = false;

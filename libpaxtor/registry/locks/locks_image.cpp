@@ -46,6 +46,19 @@ bool load_keys(image_reader& in, lock_map& among, std::vector<lock_it>& keys) {
   return in.ok();
 }
 
+void save_enclosing(image_writer& out, const std::vector<local_actor_id>& actors) {
+  out.number(actors.size());
+  for (const auto actor : actors)
+    out.id(actor);
+}
+
+std::vector<local_actor_id> load_enclosing(image_reader& in) {
+  std::vector<local_actor_id> actors(in.number_upto(max_enclosing_owners));
+  for (auto& actor : actors)
+    actor = in.id<local_actor_id>();
+  return actors;
+}
+
 /// One lock of an owner.
 struct held_line {
   std::string_view key;
@@ -133,6 +146,8 @@ void locks::save(image_writer& out) const {
       if (out.has(level_2_image))
         out.number(req->delay_ms);
       save_keys(out, req->keys);
+      if (out.has(level_7_image))
+        save_enclosing(out, req->enclosing);
     }
     out.number(x.extra->mixed.size());
     for (const auto& grant : x.extra->mixed) {
@@ -301,6 +316,8 @@ bool locks::load_requests(image_reader& in) {
       req->delay_ms = in.has(level_2_image) ? in.number_upto(max_lock_delay_ms) : 0;
       if (!load_keys(in, locks_, req->keys))
         return false;
+      if (in.has(level_7_image))
+        req->enclosing = load_enclosing(in);
       for (auto key : req->keys) {
         if (holding(key, me))
           continue;
@@ -310,9 +327,8 @@ bool locks::load_requests(image_reader& in) {
         ++where->second->requests;
         req->missing.push_back({key, where->second});
       }
+      count_wait(me->first.session, *req);
       extra.waits.push_back(std::move(req));
-      ++waiting_;
-      ++tallies_[me->first.session].waits;
     }
     auto mixed = in.count();
     for (std::size_t k = 0; in.ok() && k < mixed; ++k) {

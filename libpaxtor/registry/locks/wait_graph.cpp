@@ -4,6 +4,7 @@
 #include <deque>
 #include <map>
 #include <set>
+#include <utility>
 
 #include "libpaxtor/base/canary.hpp"
 
@@ -16,35 +17,47 @@ enum class progress { more, exhausted, met };
 /// What an owner waits for, one key at a time: there may be very many.
 class waits_of {
 public:
-  explicit waits_of(owner_it who) : who_(who) {}
+  /// With `nested`, also what the requests inside it wait for.
+  explicit waits_of(owner_it who, const nested_waits* nested = nullptr) : who_(who) {
+    if (nested != nullptr) {
+      inner_ = nested->lower_bound({who->first, {}});
+      inner_end_ = nested->upper_bound({who->first, index{~std::uint64_t{0}}});
+    }
+  }
 
   [[nodiscard]] owner_it who() const { return who_; }
 
   /// Null: that was all.
   const wait* next() {
-    if (!who_->second.extra)
-      return nullptr;
-    const auto& all = who_->second.extra->waits;
-    while (request_ < all.size() && key_ == all[request_]->missing.size()) {
-      ++request_;
+    while (current_ == nullptr || key_ == current_->missing.size()) {
       key_ = 0;
+      if (who_->second.extra && own_ < who_->second.extra->waits.size())
+        current_ = who_->second.extra->waits[own_++].get();
+      else if (inner_ != inner_end_)
+        current_ = (inner_++)->second;
+      else
+        return nullptr;
     }
-    return request_ < all.size() ? &all[request_]->missing[key_++] : nullptr;
+    return &current_->missing[key_++];
   }
 
 private:
   owner_it who_;
-  std::size_t request_ = 0;
+  std::size_t own_ = 0;
+  nested_waits::const_iterator inner_{};
+  nested_waits::const_iterator inner_end_{};
+  const request* current_ = nullptr;
   std::size_t key_ = 0;
 };
 
-/// Breadth first over "waits for". Finds the path to `goal`.
+/// Breadth first over "waits for". Finds the path to one of `goals`.
 class forward_search {
 public:
-  forward_search(const lock_graph& graph, owner_it goal, const std::vector<lock_it>& wanted)
-      : graph_(graph), goal_(goal) {
+  forward_search(const lock_graph& graph, const std::vector<owner_it>& goals,
+                 const std::vector<lock_it>& wanted)
+      : graph_(graph), goals_(goals) {
     for (auto key : wanted)
-      add_segment(goal, key, key->second.queue ? key->second.queue->end() : place_it{},
+      add_segment(nobody_, key, key->second.queue ? key->second.queue->end() : place_it{},
                   index{~std::uint64_t{0}});
   }
 
@@ -59,7 +72,7 @@ public:
       return progress::more;
     }
     auto& here = open_.front();
-    owner_it next = graph_.no_owner;
+    owner_it next = nobody_;
     if (!here.holder_done) {
       here.holder_done = true;
       next = here.key->second.who;
@@ -76,9 +89,10 @@ public:
       open_.pop_front();
       return progress::more;
     }
-    if (next == graph_.no_owner || next == here.from)
+    if (next == nobody_ || next == here.from)
       return progress::more;
-    if (next == goal_) {
+    if (std::ranges::find(goals_, next) != goals_.end()) {
+      met_ = next->first;
       last_ = {here.from, here.key};
       return progress::met;
     }
@@ -86,7 +100,7 @@ public:
     auto key = here.key;
     if (parents_.emplace(next->first, via{from, key}).second
         && !has_ended(*graph_.ended, next->first))
-      found_.emplace_back(next);
+      found_.emplace_back(next, graph_.nested);
     return progress::more;
   }
 
@@ -94,12 +108,9 @@ public:
   [[nodiscard]] std::vector<cycle_hop> path() const {
     std::vector<cycle_hop> result;
     auto hop = last_;
-    for (;;) {
+    for (; hop.from != nobody_; hop = parents_.at(hop.from->first))
       result.push_back({hop.from->first, hop.key});
-      if (hop.from == goal_)
-        break;
-      hop = parents_.at(hop.from->first);
-    }
+    result.push_back({met_, hop.key});
     std::reverse(result.begin(), result.end());
     return result;
   }
@@ -138,7 +149,10 @@ private:
   }
 
   lock_graph graph_;
-  owner_it goal_;
+  /// Also where the segments of the new request come from.
+  owner_it nobody_ = graph_.owners->end();
+  const std::vector<owner_it>& goals_;
+  owner_id met_;
   std::deque<segment> open_;
   /// Owners whose own waits are to be followed, when `open_` is.
   std::deque<waits_of> found_;
@@ -148,24 +162,25 @@ private:
   via last_{};
 };
 
-/// Who waits, directly or not, for `start`? Met: one of those that `start` is about to wait for.
+/// Who waits, directly or not, for `starts`? Met: one of those that they are about to wait for.
 class backward_search {
 public:
-  backward_search(const lock_graph& graph, owner_it start, const std::vector<lock_it>& wanted)
-      : graph_(graph), wanted_(wanted) {
-    seen_.insert(start->first);
-    expand(start);
-  }
+  backward_search(const lock_graph& graph, std::vector<owner_it> starts,
+                  const std::vector<lock_it>& wanted)
+      : graph_(graph), wanted_(wanted), found_(std::move(starts)) {}
 
   progress step() {
-    if (!open_.empty()) {
+    if (!open_.empty() && found_.empty()) {
       auto& here = open_.back();
       if (here.at == here.stop) {
         open_.pop_back();
         return progress::more;
       }
-      auto next = here.at->who;
-      ++here.at;
+      found_.push_back((here.at++)->who);
+    }
+    if (!found_.empty()) {
+      const auto next = found_.back();
+      found_.pop_back();
       if (has_ended(*graph_.ended, next->first) || !seen_.insert(next->first).second)
         return progress::more;
       for (auto key : wanted_) {
@@ -224,6 +239,13 @@ private:
     if (who->second.contended != 0)
       holders_.push_back({who->second.held, who->second.contended});
     waits_.emplace_back(who);
+    if (!who->second.extra)
+      return;
+    for (const auto& waiting : who->second.extra->waits)
+      for (const auto actor : waiting->enclosing)
+        if (const auto outer = graph_.owners->find({who->first.session, actor});
+            outer != graph_.owners->end())
+          found_.push_back(outer);
   }
 
   /// `since` is at or below that of `at`, and above that of the place before.
@@ -239,6 +261,7 @@ private:
 
   lock_graph graph_;
   const std::vector<lock_it>& wanted_;
+  std::vector<owner_it> found_;
   std::vector<segment> open_;
   std::vector<holder> holders_;
   std::vector<waits_of> waits_;
@@ -248,16 +271,14 @@ private:
 
 } // namespace
 
-std::optional<std::vector<cycle_hop>> find_cycle(const lock_graph& graph, owner_it who,
+std::optional<std::vector<cycle_hop>> find_cycle(const lock_graph& graph,
+                                                 const std::vector<owner_it>& waiters,
                                                  const std::vector<lock_it>& wanted) {
   const std::vector<cycle_hop> none;
-  if (who == graph.no_owner || wanted.empty() || canary("CYCLES_WAIT"))
+  if (wanted.empty() || canary("CYCLES_WAIT"))
     return none;
-  // Nobody waits for an owner whose locks nobody wants and behind whom nobody stands.
-  if (who->second.contended == 0 && who->second.followed == 0)
-    return none;
-  forward_search forward{graph, who, wanted};
-  backward_search backward{graph, who, wanted};
+  forward_search forward{graph, waiters, wanted};
+  backward_search backward{graph, waiters, wanted};
   auto behind = progress::more;
   for (std::size_t steps = 0; steps < max_cycle_steps; ++steps) {
     auto ahead = forward.step();

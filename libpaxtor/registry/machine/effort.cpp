@@ -138,7 +138,10 @@ std::uint64_t machine::effort(const command& what) const {
       result += impl_->held.most_seated();
   } else if (const auto* a = std::get_if<acquire>(&what)) {
     // Who has something already may close a cycle: it is looked for among all who wait.
-    if (impl_->held.wanted_of({a->from.session, a->actor}) > 0)
+    const auto is_wanted = [&](local_actor_id actor) {
+      return impl_->held.wanted_of({a->from.session, actor}) > 0;
+    };
+    if (is_wanted(a->actor) || std::ranges::any_of(a->enclosing, is_wanted))
       result += std::min<std::uint64_t>(impl_->held.waiting(), max_cycle_steps);
   } else if (const auto* z = std::get_if<reap>(&what)) {
     // Of locks, singletons and entries, and of drains.

@@ -25,6 +25,8 @@ bool is_readable(std::uint64_t version) {
 
 /// The version that is written at a feature level, unless a cluster serves at level 0.
 std::uint64_t image_of_level(std::uint64_t level) {
+  if (level >= nested_locks_level)
+    return level_7_image;
   if (level >= offer_level)
     return level_6_image;
   if (level >= balance_level)

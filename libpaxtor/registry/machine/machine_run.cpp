@@ -261,7 +261,7 @@ void machine::impl::run(index at, session& from, const acquire& what, answer& re
   if (!what.note.empty())
     held.describe(me, what.note);
   std::vector<grant_note> notes;
-  const lock_terms terms{what.kind, what.co_holders + 1, what.delay_ms};
+  const lock_terms terms{what.kind, what.co_holders + 1, what.delay_ms, what.enclosing};
   auto result = held.acquire(at, me, what.from.number, what.keys, what.mode, terms, notes);
   if (!what.note.empty())
     held.drop_note(me);
