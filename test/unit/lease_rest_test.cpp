@@ -58,6 +58,21 @@ TEST_CASE("I62: a release that nobody waits for goes before the next command, or
   CHECK(x.tick_after(25ms).proposals.size() == 3);
 }
 
+TEST_CASE("R24: a release gets a receipt at once, and an urgent one does not rest") {
+  resting_lessor x;
+  x.keeper.step(x.now, node, submit{{x.release_bytes(1)}});
+  CHECK(x.keeper.take_output().send.empty());
+  x.keeper.step(x.now, node, submit{{x.release_bytes(2), x.release_bytes(3)}, {}, true});
+  const auto out = x.keeper.take_output();
+  CHECK(out.proposals.empty());
+  REQUIRE(out.send.size() == 1);
+  const auto& receipt = std::get<answers>(out.send.front().what);
+  CHECK(receipt.session == session);
+  CHECK(receipt.received == std::vector{seq{2}, seq{3}});
+  x.keeper.step(x.now, node, submit{{x.release_bytes(4)}, {}, true, true});
+  CHECK(x.keeper.take_output().proposals.size() == 4);
+}
+
 TEST_CASE("I62: no release rests if anybody waits, the log works, or many rest") {
   resting_lessor x;
   x.apply({}, 1);

@@ -54,6 +54,9 @@ void agent::follow_promise(time_point now, bool waives) {
 
 request_id agent::submit(time_point now, registry::command command,
                          std::optional<time_point> deadline, local_actor_id asker) {
+  if (auto* lock = std::get_if<registry::acquire>(&command);
+      lock != nullptr && lock->level() > session_.level)
+    lock->enclosing.clear();
   return admit(now, request_for(std::move(command), deadline), asker);
 }
 
@@ -74,6 +77,12 @@ void agent::level_is(time_point now, std::uint64_t level) {
 void agent::owner_exited(time_point now, local_actor_id actor, std::string reason) {
   begin(now);
   cycle_.owner_ended(actor, std::move(reason));
+}
+
+void agent::release(time_point now, local_actor_id owner, registry::ownership kind) {
+  begin(now);
+  const bool is_reported = cycle_.owner_ended(owner, {});
+  io_.releases.add(io_.now, owner, kind, is_reported);
 }
 
 request_id agent::resolve(time_point now, term name, registry::singleton_spec spec,
@@ -204,6 +213,7 @@ void agent::tick(time_point now) {
       && io_.commands.send_again_if_due(io_.now, io_.finder.quick(), io_.finder.slow(),
                                         io_.losses.lost_before()))
     io_.probe_for_losses();
+  io_.releases.tick(io_.now);
   requests_.tick();
   names_.tick();
 }
@@ -240,6 +250,7 @@ time_point agent::next_wake() const {
   at_latest(io_.finder.next_wake());
   at_latest(io_.hold_until);
   at_latest(gather_until_);
+  at_latest(io_.releases.next_wake());
   if (session_.connected())
     at_latest(io_.commands.next_wake(io_.finder.quick()));
   at_latest(table_.next_deadline());

@@ -59,6 +59,11 @@ public:
   /// False: the next request fails as `overloaded`.
   [[nodiscard]] bool has_room() const { return requests_.has_room(); }
   void owner_exited(time_point now, local_actor_id actor, std::string reason);
+  /// R24: as `owner_exited`, for a caller that waits until `take_release_news` names the owner.
+  void release(time_point now, local_actor_id owner, registry::ownership kind);
+  [[nodiscard]] release_news take_release_news() { return io_.releases.take_news(); }
+  /// False while a release would return at once, because the cluster does not answer.
+  [[nodiscard]] bool awaits_releases() const { return session_.up() && !io_.releases.is_overdue(); }
   /// The actors of this node that own the entry which `put` names, or have asked for it.
   [[nodiscard]] std::vector<local_actor_id> claimants_of(const registry::put& put) const {
     return requests_.entries().claimants_of(put);

@@ -97,6 +97,10 @@ void agent_inbox::on_not_leading(voter_id from, const not_leading& what) {
 // -- answers --------------------------------------------------------------------------------------
 
 void agent_inbox::on_answers(voter_id from, const answers& what) {
+  for (const auto number : what.received)
+    if (const auto* item = what.session == session_.id ? io_.commands.find(number) : nullptr)
+      if (const auto* release = std::get_if<registry::owner_exited>(item->what.get()))
+        io_.releases.on_received(release->actor);
   for (const auto& item : what.items) {
     // Looked at for each: an answer can open a session, and end it.
     if (!what.session.valid()) {

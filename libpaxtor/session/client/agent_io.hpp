@@ -7,6 +7,7 @@
 #include "libpaxtor/base/time.hpp"
 #include "libpaxtor/paxos/loss_probe.hpp"
 #include "libpaxtor/session/client/agent_messages.hpp"
+#include "libpaxtor/session/client/awaited_releases.hpp"
 #include "libpaxtor/session/client/command_queue.hpp"
 #include "libpaxtor/session/client/leader_finder.hpp"
 
@@ -19,6 +20,7 @@ struct agent_io {
   leader_finder finder;
   /// Commands for the log, which are sent when the input is handled.
   command_queue commands{};
+  awaited_releases releases{};
   agent_output out{};
   /// The leader is full: no command is sent before this.
   std::optional<time_point> hold_until{};

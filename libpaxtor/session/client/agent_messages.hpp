@@ -45,6 +45,8 @@ struct failed {
   errc code = errc::invalid;
   std::string detail;
   std::optional<registry::deadlock_cycle> cycle{};
+  /// For an acquire that has `timed_out`: the cluster has answered, so its keys were taken.
+  bool was_queued = false;
 };
 struct granted {
   request_id id;

@@ -429,7 +429,8 @@ void agent_requests::answered(request_id id, const registry::acquire&,
     // owner_ended had failed the request.
     queue(id, *asked);
   } else if (what.code == registry::status::withdrawn || what.code == registry::status::not_owner) {
-    table_.fail(id, errc::timed_out, lock.withdrawing ? lock.why : "the wait was withdrawn");
+    const auto why = lock.withdrawing ? lock.why : "the wait was withdrawn";
+    table_.complete(id, failed{id, errc::timed_out, why, {}, true});
   } else if (what.code == registry::status::deadlock) {
     table_.complete(id,
                     failed{id, errc::deadlock, what.detail, registry::decode_cycle(what.detail)});
@@ -446,7 +447,8 @@ void agent_requests::answered(request_id id, const registry::withdraw&,
   if (what.code == registry::status::granted)
     grant(id, what.grant, what.slots);
   else
-    table_.fail(id, errc::timed_out, std::get<acquire_request>(*asked).why);
+    table_.complete(id,
+                    failed{id, errc::timed_out, std::get<acquire_request>(*asked).why, {}, true});
 }
 
 void agent_requests::answered(request_id id, const registry::command& was,
@@ -454,6 +456,7 @@ void agent_requests::answered(request_id id, const registry::command& was,
   if (unsettled_.erase(id) != 0)
     ask_unsent();
   if (const auto* exit = std::get_if<registry::owner_exited>(&was)) {
+    io_.releases.on_decided(exit->actor);
     if (exit->owner_session == session_.id) {
       giving_back_.erase(exit->actor);
       entries_.on_end_logged(exit->actor);
@@ -521,13 +524,14 @@ bool agent_requests::first_sent(const command_queue::item& one) {
 
 void agent_requests::flush() {
   lost_.send_queries();
-  submit batch;
+  const submit blank{{}, {}, io_.releases.wants_receipt(), io_.releases.is_urgent()};
+  auto batch = blank;
   std::size_t bytes = 0;
   for (auto& [command, patient] : io_.commands.take(
          io_.now, session_.id, [this](const auto& one) { return first_sent(one); },
          io_.finder.target())) {
     if (!batch.commands.empty() && bytes + command.size() > max_submit_bytes) {
-      io_.send(std::exchange(batch, {}));
+      io_.send(std::exchange(batch, blank));
       bytes = 0;
     }
     bytes += command.size();

@@ -241,6 +241,7 @@ void session_cycle::lose(const std::string& reason, bool over) {
   session_.at = session_phase::fenced;
   tries_ = 0;
   io_.hold_until.reset();
+  io_.releases.on_session_lost();
   all_.owners.session_lost();
   all_.names.session_lost();
   all_.requests.session_lost();
@@ -254,7 +255,7 @@ bool session_cycle::all_ended(std::optional<session_id> which) const {
   return all_.owners.all_ended(which);
 }
 
-void session_cycle::owner_ended(local_actor_id actor, std::string reason) {
+bool session_cycle::owner_ended(local_actor_id actor, std::string reason) {
   reason.resize(std::min(reason.size(), registry::max_text_bytes));
   const bool is_reported = all_.owners.is_known(actor) && session_.at == session_phase::open;
   const bool freed = all_.owners.ended(actor, reason);
@@ -263,6 +264,7 @@ void session_cycle::owner_ended(local_actor_id actor, std::string reason) {
   if (session_.at == session_phase::closing && freed && all_ended(session_.id))
     drive();
   progress();
+  return is_reported || freed;
 }
 
 // -- from one session to the next -----------------------------------------------------------------

@@ -61,7 +61,8 @@ public:
   void renewal_unheard();
 
   // -- from the node ------------------------------------------------------------------------------
-  void owner_ended(local_actor_id actor, std::string reason);
+  /// Returns whether the cluster gets a report of this end.
+  bool owner_ended(local_actor_id actor, std::string reason);
   void leave();
   /// Gives up if leaving takes too long.
   void leave_if_due();

@@ -21,6 +21,7 @@ void intake::on_submit(time_point now, const caller& from, submit&& request) {
   }
   // They are proposed also before the own epoch is applied: they stand behind it in the log.
   auto patient = request.patient.begin();
+  answers receipt;
   for (std::size_t i = 0; i < request.commands.size(); ++i) {
     const bool deferrable = patient != request.patient.end() && *patient == i;
     if (deferrable)
@@ -33,11 +34,20 @@ void intake::on_submit(time_point now, const caller& from, submit&& request) {
     const bool opens = std::holds_alternative<registry::open_session>(next.command);
     if (!admit(now, from, next.command) || (opens && !admit_opening(from, next)))
       continue;
+    if (const auto* release = std::get_if<registry::owner_exited>(&next.command);
+        release != nullptr && request.wants_receipt) {
+      receipt.session = release->from.session;
+      receipt.received.push_back(release->from.number);
+    }
     if (!opens || io_.admits_sessions)
       gate_.submit(from.node, std::move(next.command), std::move(next.bytes), deferrable);
     else if (joining_.size() < max_joining) // A node that finds no room here asks again.
       joining_.insert_or_assign(from.node, std::move(next));
   }
+  if (request.is_urgent)
+    proposals_.flush();
+  if (!receipt.received.empty())
+    io_.out.send.push_back({from.node, std::move(receipt)});
 }
 
 bool intake::admit(time_point now, const caller& from, const registry::command& command) {

@@ -27,7 +27,13 @@ struct submit {
   /// cluster has not heard of their owners before, and they have time. Also reports of starts
   /// that nobody waits for.
   std::vector<std::uint32_t> patient{};
-  void fields(auto& archive) { archive(commands, patient); }
+  /// R24: the node wants `answers::received` for the releases among them.
+  bool wants_receipt = false;
+  /// R24: somebody waits until a release is decided, so the leader delays nothing.
+  bool is_urgent = false;
+  void fields(auto& archive) {
+    archive(commands, patient, unless_default{wants_receipt}, unless_default{is_urgent});
+  }
 };
 
 /// A renewal must stay small.
@@ -128,7 +134,9 @@ using node_message = std::variant<submit, renew, read, certify, change_voters, v
 struct answers {
   session_id session; ///< not valid() for open_session
   std::vector<registry::answer> items;
-  void fields(auto& archive) { archive(session, items); }
+  /// R24: releases that the leader will propose before all that reaches it later.
+  std::vector<seq> received{};
+  void fields(auto& archive) { archive(session, items, unless_default{received}); }
 };
 
 /// `by`: the ballot that was confirmed by a majority after renew(n) arrived (S1). No renewal has
