@@ -75,7 +75,11 @@ void watchdog::stop() noexcept {
 }
 
 void watchdog::update(time_point lease_end, std::uint64_t guarded) noexcept {
-  guarded_.store(guarded, std::memory_order_relaxed);
+  const auto& page = *page_;
+  if (!promise_)
+    page->lease_end_ns.store(to_ns(lease_end), std::memory_order_release);
+  if (counts_owners_)
+    page->owners.store(guarded, std::memory_order_release);
   const auto due = guarded > 0 ? to_ns(lease_end) : never;
   due_ns_.store(due);
   // I31: run() publishes when it wakes, then reads this again; so one of the two sees the other. A
@@ -106,7 +110,9 @@ void watchdog::run() noexcept {
     // One look at one value: whoever disarms it has it disarmed before another end can be read.
     if (const auto end = due_ns_.load(), now = boot_ns(); end <= now) {
       due = promise_ ? promise_->lease_end_ns() : end;
-      if (due <= now) {
+      if (due <= now && !counts_owners_ && (*page_)->owners == 0) {
+        due = now + std::chrono::nanoseconds{words_patience}.count();
+      } else if (due <= now) {
         if (on_expiry_)
           return on_expiry_();
         bite(now - end);
@@ -150,7 +156,7 @@ void watchdog::bite(std::int64_t late_ns) noexcept {
     "paxtor watchdog: node=%.200s owners=%llu late_us=%lld: the lease has expired, but lock owners "
     "or singletons are still running: exiting (status %d), because the cluster may now grant their "
     "locks to others",
-    node_.c_str(), static_cast<unsigned long long>(guarded_.load(std::memory_order_relaxed)),
+    node_.c_str(), static_cast<unsigned long long>((*page_)->owners.load()),
     static_cast<long long>(late_ns / 1000), watchdog_exit_status);
   // From here on this process has words_patience left.
   poke(speaking_);
@@ -159,7 +165,8 @@ void watchdog::bite(std::int64_t late_ns) noexcept {
     bytes += keys_.write({line.data() + bytes, line.size() - 1 - bytes});
     std::array<char, (2 * max_bytes) + 128> buffer{};
     const auto formatted = net::format_last_line({line.data(), bytes}, buffer);
-    [[maybe_unused]] const auto n = ::write(STDERR_FILENO, formatted.data(), formatted.size());
+    [[maybe_unused]] const auto n =
+      ::write(last_line_descriptor, formatted.data(), formatted.size());
   }
   ::_exit(watchdog_exit_status);
 }

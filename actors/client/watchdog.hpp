@@ -14,6 +14,7 @@
 #include "actors/client/guarded_keys.hpp"
 #include "actors/common/own_promise.hpp"
 #include "libpaxtor/base/time.hpp"
+#include "net/guardian/lease_page.hpp"
 
 namespace paxtor::actors {
 
@@ -48,6 +49,15 @@ public:
   /// is armed, there is at least one.
   void update(time_point lease_end, std::uint64_t guarded) noexcept;
 
+  /// From now on the caller counts the owners in the page: those that a program's threads have
+  /// taken and not released. The agent may be far behind those threads. REQUIRES: nothing is owned.
+  void leave_count_to_caller() noexcept { counts_owners_ = false; }
+  /// What the guardian sees of the lease (F10).
+  [[nodiscard]] const std::shared_ptr<guardian::shared_page>& page() const { return page_; }
+
+  /// All watchdogs of this process write their last line there. It is stderr at first.
+  static inline std::atomic<int> last_line_descriptor{2};
+
   /// The keys for its last line.
   [[nodiscard]] guarded_keys& keys() { return keys_; }
 
@@ -73,7 +83,8 @@ private:
   /// another state.
   std::atomic<std::int64_t> due_ns_;
   std::atomic<bool> stop_{false};
-  std::atomic<std::uint64_t> guarded_{0};
+  std::shared_ptr<guardian::shared_page> page_ = std::make_shared<guardian::shared_page>();
+  std::atomic<bool> counts_owners_{true};
   /// When the thread will look by itself.
   std::atomic<std::int64_t> wake_ns_;
   std::thread thread_;

@@ -92,11 +92,13 @@ guardian_keeper::guardian_keeper(guardian_setup setup)
   for (auto* file : {&setup_.tls.certificate, &setup_.tls.key, &setup_.tls.ca, &setup_.tls.crl})
     *file = absolute(*file);
   secret_ = make_secret();
+  if (setup_.page)
+    memory_ = net::channel{net::above_standard(guardian::open_own_memory())};
   given_ = setup_.voters;
 }
 
 guardian_keeper::~guardian_keeper() {
-  stop(false);
+  stop(stay_end::open);
 }
 
 std::string guardian_keeper::seal() const {
@@ -130,6 +132,18 @@ void guardian_keeper::has_strict_owners() {
   inbox_->ring();
 }
 
+void guardian_keeper::cover_children() {
+  {
+    std::lock_guard guard{mutex_};
+    covers_children_ = true;
+    if (!given_.empty())
+      return;
+    tried_ = false;
+  }
+  inbox_->ring();
+  await_first_start();
+}
+
 void guardian_keeper::name_culprit(std::uint64_t culprit_hash) const {
   const guardian::crash_note note{.culprit_hash = culprit_hash};
   if (const int socket = child_socket_; socket >= 0)
@@ -144,12 +158,12 @@ bool guardian_keeper::take_voters() {
   return true;
 }
 
-void guardian_keeper::stop(bool closed) {
+void guardian_keeper::stop(stay_end how) {
   {
     std::lock_guard guard{mutex_};
     if (std::exchange(stopping_, true))
       return;
-    closed_ = closed;
+    end_ = how;
   }
   inbox_->ring();
   if (thread_.joinable())
@@ -173,19 +187,25 @@ nlohmann::json guardian_keeper::status() const {
 void guardian_keeper::run() {
   ::pthread_setname_np(::pthread_self(), "px.guardian");
   for (;;) {
+    bool covers_children = false;
     {
       std::lock_guard guard{mutex_};
       if (stopping_)
         break;
+      covers_children = covers_children_;
     }
     if (take_voters())
       look_up();
     const auto deaf = child_ && !tell();
-    if (!child_ && !voters_.empty() && clock::now() >= next_try_)
+    const bool is_needed = !voters_.empty() || covers_children;
+    if (!child_ && is_needed && clock::now() >= next_try_)
       start_one();
     {
       std::lock_guard guard{mutex_};
-      tried_ = true;
+      // `paxtor lock` waits for its own children only, and should start quickly.
+      tried_ = tried_
+               || (covers_children == covers_children_
+                   && (!child_ || child_->has_forked() || !setup_.awaits.empty()));
     }
     tried_signal_.notify_all();
     auto patience = -1;
@@ -193,7 +213,7 @@ void guardian_keeper::run() {
     const auto unfound = child_ && told_.size() < voters_.size();
     if (deaf) {
       patience = 100;
-    } else if (voters_.empty()) {
+    } else if (!is_needed) {
       // As long as this node is the only voter, there is nobody to tell.
     } else if (!child_) {
       const auto left = std::chrono::ceil<std::chrono::milliseconds>(next_try_ - clock::now());
@@ -212,9 +232,11 @@ void guardian_keeper::run() {
   }
   child_socket_ = -1;
   // I43: it is asked to go only if nobody could need what it would say.
-  if (child_ && closed_) {
+  if (child_ && end_ == stay_end::closed) {
     child_->send(std::string{guardian::bye}, {});
     child_->end();
+  } else if (child_ && end_ == stay_end::unheard) {
+    tell();
   }
   child_.reset();
 }
@@ -258,7 +280,9 @@ std::vector<guardian::voter_address> guardian_keeper::found() const {
 
 std::string guardian_keeper::order() const {
   std::lock_guard guard{mutex_};
-  return encode(guardian::ward_order{setup_.node_name, self_, secret_, told_, setup_.tls, strict_});
+  return encode(guardian::ward_order{setup_.node_name, self_, secret_, told_, setup_.tls, strict_,
+                                     setup_.page != nullptr, memory_.fd() >= 0,
+                                     end_ == stay_end::unheard});
 }
 
 bool guardian_keeper::tell() {
@@ -281,6 +305,10 @@ void guardian_keeper::start_one() {
     // Made here and inherited: no number that another process could get meanwhile.
     const auto own = guardian::open_pidfd(::getpid());
     std::vector<int> descriptors{own};
+    if (setup_.page)
+      descriptors.push_back(setup_.page->descriptor());
+    if (memory_.fd() >= 0)
+      descriptors.push_back(memory_.fd());
     descriptors.insert(descriptors.end(), setup_.awaits.begin(), setup_.awaits.end());
     const auto sent = own >= 0 && child_->send(last_order_, descriptors);
     ::close(own);
@@ -289,7 +317,6 @@ void guardian_keeper::start_one() {
       std::lock_guard guard{mutex_};
       pid_ = child_->pid();
       ++starts_;
-      log_.info("guardian started", {{"pid", pid_}});
       return;
     }
     why = child_->end();
@@ -308,8 +335,14 @@ void guardian_keeper::start_one() {
 
 void guardian_keeper::hear() {
   std::string packet;
+  const bool had_forked = child_->has_forked();
   if (!child_->receive(packet))
     return lost();
+  if (!had_forked && child_->has_forked()) {
+    std::lock_guard guard{mutex_};
+    pid_ = child_->pid();
+    log_.info("guardian started", {{"pid", pid_}});
+  }
   guardian::report news;
   if (packet.empty() || !decode(packet, news))
     return;

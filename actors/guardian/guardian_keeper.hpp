@@ -22,6 +22,7 @@
 #include "actors/config/plan.hpp"
 #include "actors/guardian/guardian_program.hpp"
 #include "libpaxtor/base/ids.hpp"
+#include "net/guardian/lease_page.hpp"
 #include "net/guardian/orders.hpp"
 #include "net/telemetry/log.hpp"
 
@@ -39,18 +40,30 @@ struct guardian_setup {
   net::tls_files tls;
   /// As node_options::guardian_awaits.
   std::vector<int> awaits;
+  /// F10. Null: the guardian knows nothing of the lease.
+  std::shared_ptr<guardian::shared_page> page;
+};
+
+/// How a node's stay has ended, as far as its guardian is concerned.
+enum class stay_end : std::uint8_t {
+  /// The session was closed in good order. The guardian has nothing to report, and ends.
+  closed,
+  /// All owners have ended, but the cluster has not heard that. The guardian reports it, and ends.
+  unheard,
+  /// Owners may live. The guardian stays until this process ends, and reports that.
+  open,
 };
 
 /// Sleeps unless the guardian has something to say. If the guardian ends first, another is started.
 ///
-/// I43 at most one guardian of a node runs, and none after stop(true).
+/// I43 at most one guardian of a node runs, and none after a stay has `closed`.
 class guardian_keeper {
 public:
   /// Null with `why` if there can be no guardian.
   [[nodiscard]] static std::unique_ptr<guardian_keeper> make(guardian_setup setup,
                                                              std::string& why);
   explicit guardian_keeper(guardian_setup setup);
-  /// As stop(false).
+  /// As `stop` with `open`.
   ~guardian_keeper();
   guardian_keeper(const guardian_keeper&) = delete;
   guardian_keeper& operator=(const guardian_keeper&) = delete;
@@ -61,6 +74,7 @@ public:
 
   void start(node_id self);
   /// Waits, for a second at most, until the first guardian has its orders or has failed to start.
+  /// Without `awaits`, the guardian is no child of this process by then.
   void await_first_start() const;
 
   /// These are the voters from now on, all but this node: the guardian is told.
@@ -69,15 +83,16 @@ public:
   /// From now on this node may hold strict locks that no other proof can free: if it dies, its
   /// guardian tells the cluster however long that is away.
   void has_strict_owners();
+  /// F10: starts a guardian even while this node is the only voter. It returns as
+  /// `await_first_start`.
+  void cover_children();
 
   /// R9: the guardian's certificate will name this singleton. It allocates nothing and takes no
   /// lock, since the process has crashed.
   void name_culprit(std::uint64_t culprit_hash) const;
 
-  /// `closed`: the session was closed in good order, so the guardian has nothing to report: it is
-  /// told so, and gone when this returns. Else it stays until this process ends, and reports that.
-  /// Idempotent.
-  void stop(bool closed);
+  /// After `closed`, the guardian is gone when this returns. Only the first call counts.
+  void stop(stay_end how);
 
   /// Of the guardian that lives now.
   [[nodiscard]] std::optional<pid_t> pid() const;
@@ -114,6 +129,7 @@ private:
   std::unique_ptr<guardian_child> child_;
   std::vector<guardian::voter_address> told_;
   std::string last_order_;
+  net::channel memory_;
   clock::time_point started_at_{};
   clock::time_point next_try_{};
   clock::time_point looked_up_at_{};
@@ -125,10 +141,11 @@ private:
   mutable std::condition_variable tried_signal_;
   bool tried_ = false;
   bool strict_ = false;
+  bool covers_children_ = false;
   /// What setup or `voters_are` said last.
   std::vector<plan::voter> given_;
   bool stopping_ = false;
-  bool closed_ = false;
+  stay_end end_ = stay_end::open;
   pid_t pid_ = -1;
   std::uint64_t starts_ = 0;
   guardian::report last_;

@@ -7,12 +7,12 @@
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
+#include <utility>
 
 #include <fcntl.h>
 #include <poll.h>
 #include <spawn.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -169,8 +169,7 @@ guardian_child::~guardian_child() {
 }
 
 bool guardian_child::send(const std::string& packet, const std::vector<int>& descriptors) {
-  alignas(cmsghdr) std::array<char, CMSG_SPACE(sizeof(int) * (guardian::max_awaited + 1))>
-    control{};
+  alignas(cmsghdr) std::array<char, CMSG_SPACE(sizeof(int) * guardian::max_descriptors)> control{};
   iovec part{const_cast<char*>(packet.data()), packet.size()};
   msghdr message{};
   message.msg_iov = &part;
@@ -192,17 +191,51 @@ bool guardian_child::receive(std::string& packet) {
   packet.resize(guardian::max_packet);
   const auto size = ::recv(socket_, packet.data(), packet.size(), MSG_DONTWAIT);
   packet.resize(size > 0 ? static_cast<std::size_t>(size) : 0);
-  return size > 0 || (size < 0 && (errno == EAGAIN || errno == EINTR));
+  if (guardian::fork_note note; !has_forked_ && packet.size() == sizeof(note)) {
+    std::memcpy(&note, packet.data(), sizeof(note));
+    if (note.mark == guardian::fork_note{}.mark) {
+      packet.clear();
+      follow_fork(static_cast<pid_t>(note.pid));
+    }
+  }
+  // ECONNRESET comes once, before the last packets of a guardian that has not read all orders.
+  return size > 0 || (size < 0 && (errno == EAGAIN || errno == EINTR || errno == ECONNRESET));
+}
+
+void guardian_child::follow_fork(pid_t guardian) {
+  while (::waitpid(pid_, nullptr, 0) < 0 && errno == EINTR) {
+  }
+  ::close(pidfd_);
+  has_forked_ = true;
+  pid_ = guardian;
+  pidfd_ = guardian::open_pidfd(guardian);
+  // If it has ended already, its number may be another process's by now.
+  if (pollfd hung_up{socket_, 0, 0}; ::poll(&hung_up, 1, 0) != 0)
+    ::close(std::exchange(pidfd_, -1));
 }
 
 std::string guardian_child::end() {
+  pollfd note{socket_, POLLIN, 0};
+  std::string ignored;
+  while (!has_forked_ && ::poll(&note, 1, end_timeout_ms) == 1 && receive(ignored)) {
+  }
   pollfd ended{pidfd_, POLLIN, 0};
-  if (pidfd_ >= 0 && ::poll(&ended, 1, end_timeout_ms) == 0)
-    ::syscall(SYS_pidfd_send_signal, pidfd_, SIGKILL, nullptr, 0);
+  if (pidfd_ >= 0 && ::poll(&ended, 1, end_timeout_ms) == 0) {
+    guardian::send_signal(pidfd_, SIGKILL);
+    ::poll(&ended, 1, end_timeout_ms);
+  }
+  siginfo_t info{};
+  if (has_forked_) {
+    if (pidfd_ < 0)
+      return "ended";
+    auto how = guardian::how_it_ended(pidfd_, guardian::oom_kills());
+    // It comes back to a process that is a subreaper.
+    ::waitid(P_PIDFD, static_cast<id_t>(pidfd_), &info, WEXITED | WNOHANG);
+    return how;
+  }
   // There was no descriptor left for one: nothing tells when it ends by itself.
   if (pidfd_ < 0)
     ::kill(pid_, SIGKILL);
-  siginfo_t info{};
   // A program that waits for any child, or ignores SIGCHLD, may have reaped it: ECHILD.
   while (::waitid(P_PID, static_cast<id_t>(pid_), &info, WEXITED) != 0)
     if (errno != EINTR)

@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// The guardian as a child process of this one.
+/// The guardian as a process that this one has started.
 
 #include <memory>
 #include <string>
@@ -33,7 +33,10 @@ public:
   guardian_child(const guardian_child&) = delete;
   guardian_child& operator=(const guardian_child&) = delete;
 
+  /// That of the spawned process, until `has_forked`.
   [[nodiscard]] pid_t pid() const { return pid_; }
+  /// `receive` has got the guardian's `fork_note`, so this process has no child of it any more.
+  [[nodiscard]] bool has_forked() const { return has_forked_; }
   /// Readable when the guardian says something, or is gone.
   [[nodiscard]] int socket() const { return socket_; }
 
@@ -48,9 +51,12 @@ public:
 private:
   guardian_child(pid_t pid, int pidfd, int socket) : pid_(pid), pidfd_(pidfd), socket_(socket) {}
 
+  void follow_fork(pid_t guardian);
+
   pid_t pid_;
   int pidfd_;
   int socket_;
+  bool has_forked_ = false;
 };
 
 } // namespace paxtor::actors

@@ -106,7 +106,7 @@ caf::expected<std::shared_ptr<node>> node::join(caf::actor_system& sys, const pl
   // A node that was never used has nothing that its guardian could free.
   const auto undo = [&result] {
     if (result->guardian_)
-      result->guardian_->stop(true);
+      result->guardian_->stop(stay_end::closed);
     result->stop(); // I38
   };
   caf::error problem;
@@ -181,6 +181,9 @@ std::unique_ptr<guardian_keeper> node::make_guardian() const {
   setup.program = plan_.options.guardian_program;
   setup.tls = plan_.tls;
   setup.awaits = plan_.options.guardian_awaits;
+  // Owners with a guard of their own do their work in other processes, which that guard kills.
+  if (setup.awaits.empty())
+    setup.page = dog_->page();
   // Then nobody is left to tell, as long as no voter is added.
   const auto alone = setup.voters.empty();
   std::string why;
@@ -405,6 +408,7 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
     return make_error(errc::cannot_open,
                       std::string{"the watchdog cannot be started: "} + ex.what());
   }
+  (*dog_->page())->margin_ns = std::chrono::nanoseconds{plan_.leases.margin()}.count();
   agent_setup setup;
   setup.info = {id_, plan_.options.name, {}, {}, plan_.labels, plan_.options.capacity, {}, {}};
   setup.info.types = net::actor_types(*sys_);
@@ -553,6 +557,13 @@ caf::actor_system* node::system() const {
   return stopped_ ? nullptr : sys_;
 }
 
+std::shared_ptr<guardian::shared_page> node::prepare_for_threads() {
+  dog_->leave_count_to_caller();
+  if (guardian_)
+    guardian_->cover_children();
+  return dog_->page();
+}
+
 void node::on_time_moved() const {
   std::lock_guard guard{mutex_};
   if (host_)
@@ -653,10 +664,9 @@ void node::leave_now(std::chrono::steady_clock::time_point end) {
     return;
   caf::anon_send(agent, leave_atom::value);
   const auto patience = std::min<std::chrono::milliseconds>(plan_.options.ttl, leave_patience);
-  if (progress_->wait_left(patience))
-    send_proofs_away();
-  else
+  if (!progress_->wait_left(patience))
     log_.warn("the session could not be closed in time: it will expire");
+  send_proofs_away();
   // Last, so that no lock waits for a slow wire.
   send_queued_messages(std::max(end, std::chrono::steady_clock::now() + leave_patience));
 }
@@ -670,12 +680,15 @@ void node::send_queued_messages(std::chrono::steady_clock::time_point end) {
 }
 
 void node::send_proofs_away() {
-  // Else the guardian stays for the end of the process, and the life in the data directory for who
-  // has its lock next.
-  if (!progress_->told())
+  if (!progress_->told()) {
+    // While owners live, the guardian stays for the end of the process. The life in the data
+    // directory stays for who has its lock next.
+    if (guardian_ && progress_->wait_ended({}))
+      guardian_->stop(stay_end::unheard);
     return;
+  }
   if (guardian_)
-    guardian_->stop(true);
+    guardian_->stop(stay_end::closed);
   if (data_)
     data_->forget(id_);
 }
@@ -720,7 +733,7 @@ void node::stop() {
   // The agent may have left after `leave` had lost its patience.
   send_proofs_away();
   if (guardian_)
-    guardian_->stop(false);
+    guardian_->stop(stay_end::open);
   if (dog_)
     dog_->stop();
   dog_.reset();

@@ -121,6 +121,19 @@ public:
   /// the links are not closed within `timeout`.
   [[nodiscard]] bool cut_off(std::chrono::milliseconds timeout);
 
+  /// For the C interface, whose locks are then the node's only ones. The caller writes the owners
+  /// and the marks of the page. REQUIRES: nothing is owned yet.
+  [[nodiscard]] std::shared_ptr<guardian::shared_page> prepare_for_threads();
+  /// After a leave, a guardian takes the ends of strict owners to the cluster, however late. With a
+  /// data directory, that is left to the next process.
+  [[nodiscard]] bool has_patient_guardian() const {
+    return guardian_ && guardian_->pid() && !data_;
+  }
+  [[nodiscard]] std::chrono::milliseconds join_timeout() const {
+    return plan_.options.join_timeout;
+  }
+  [[nodiscard]] std::shared_ptr<const detail::lease_view> shared_lease() const { return lease_; }
+
   [[nodiscard]] name_table& names() const { return *names_; }
   [[nodiscard]] const time_of_day& clock() const { return *clock_; }
   /// For the test kit, which has advanced `clock`: durable instances look at their alarms.
@@ -158,7 +171,8 @@ private:
   [[nodiscard]] caf::expected<std::uint16_t> start_hub(const session::hello_frame& hello);
   /// R9: if an instance of this node has crashed, names it to the guardian and to the cluster.
   void report_crash(const crash_site& site) const;
-  /// F4: if the cluster has heard of every end, nobody needs to prove any.
+  /// F4: if the cluster has heard of every end, nobody needs to prove any. If not, and all owners
+  /// have ended, the guardian takes the news there.
   void send_proofs_away();
   void send_queued_messages(std::chrono::steady_clock::time_point end);
   [[nodiscard]] std::chrono::milliseconds grace_period() const;

@@ -20,6 +20,7 @@ inline constexpr int order_fd = 3;
 inline constexpr std::size_t max_packet = std::size_t{64} << 10;
 /// The most descriptors that an end has to wait for.
 inline constexpr std::size_t max_awaited = 16;
+inline constexpr std::size_t max_descriptors = max_awaited + 3;
 
 /// A voter as a guardian reaches it: all addresses of its host in numbers, for a resolver can hang,
 /// and a guardian has no time for that.
@@ -33,8 +34,8 @@ struct voter_address {
 };
 
 /// Node -> guardian. The first one comes with descriptors (SCM_RIGHTS): the pidfd of the node's
-/// process, then those that its end has to wait for. A later one without descriptors brings
-/// other addresses.
+/// process, those that `has_page` and `has_memory` announce, then those that its end has to wait
+/// for. A later one without descriptors brings other addresses.
 struct ward_order {
   std::string node_name;
   node_id node;
@@ -43,9 +44,26 @@ struct ward_order {
   net::tls_files tls;
   /// Only the guardian can prove what frees the node's strict locks (F5).
   bool strict = false;
+  /// A `shared_page`.
+  bool has_page = false;
+  /// From `open_own_memory`.
+  bool has_memory = false;
+  /// All owners of the node have ended, and the cluster has not heard that. The guardian reports it
+  /// now, although the process lives on.
+  bool has_left = false;
 
-  /// The secret is the last: an order without one is not whole.
-  void fields(auto& archive) { archive(node_name, node, voters, tls, strict, secret); }
+  /// An order without a secret is not whole.
+  void fields(auto& archive) {
+    archive(node_name, node, voters, tls, strict, secret, has_page, has_memory, has_left);
+  }
+};
+
+/// Guardian -> node, as raw bytes: the spawned process has forked the guardian, and ends. So a
+/// program that waits for all its children does not wait for the guardian.
+struct fork_note {
+  /// As in `crash_note`.
+  std::uint64_t mark = 0xc1c1c1c1c1c1c1c1;
+  std::int64_t pid = 0;
 };
 
 /// Node -> guardian: the session was closed in good order; nothing is to be reported.

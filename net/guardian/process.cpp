@@ -19,9 +19,12 @@
 #include "libpaxtor/base/codec.hpp"
 #include "libpaxtor/base/text.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
+#include "net/guardian/child_marks.hpp"
+#include "net/guardian/lease_page.hpp"
 #include "net/guardian/orders.hpp"
 #include "net/guardian/voter_link.hpp"
 #include "net/guardian/ward.hpp"
+#include "net/transport/lease_clock.hpp"
 
 namespace paxtor::guardian {
 
@@ -34,6 +37,14 @@ std::uint64_t random_number() {
 
 /// A guardian that goes on for a day shows the kernel at least so often that it does not hang.
 constexpr std::chrono::seconds longest_sleep{60};
+
+/// The node's own watchdog names the keys when it ends the process, so it gets this time first.
+/// That does not apply to a stopped process, in which no thread runs.
+constexpr std::chrono::milliseconds watchdog_patience{500};
+
+/// Between two looks at something that is expected soon, growing.
+constexpr std::chrono::milliseconds look_again_min{1};
+constexpr std::chrono::milliseconds look_again_max{1000};
 
 /// A descriptor that the guardian waits for.
 struct input {
@@ -60,7 +71,14 @@ private:
   void take(std::string_view packet, const std::vector<int>& descriptors);
   void set_voters(const std::vector<voter_address>& voters);
   void look_at_awaited(int fd);
-  void ward_ended();
+  void take_descriptors(const std::vector<int>& descriptors);
+  /// F10: kills a ward that outlives its lease, and sees its exec. Then it sets the next look.
+  void look_at_ward();
+  /// Returns the time until the lease needs the next look.
+  [[nodiscard]] std::chrono::nanoseconds enforce_lease();
+  void on_ward_ready();
+  void ward_ended(std::string how);
+  [[nodiscard]] bool are_children_gone();
   [[nodiscard]] std::string certificate() const;
   /// True if it says that nothing of the ward is left in the cluster.
   [[nodiscard]] bool settles(const std::string& bytes) const;
@@ -72,6 +90,16 @@ private:
   generator random_{random_number()};
   std::optional<input> orders_;
   std::optional<input> ward_fd_;
+  std::optional<shared_page> page_;
+  net::channel memory_;
+  net::timer look_{net_.loop, [this] { look_at_ward(); }};
+  std::chrono::milliseconds look_pause_ = look_again_max;
+  /// When it first saw owners without a lease.
+  std::optional<clock::time_point> overdue_since_;
+  bool has_killed_ = false;
+  bool has_killed_children_ = false;
+  /// The ward, while its children may live.
+  net::channel parent_;
   std::list<input> awaited_; ///< those that have not said yet that it is over
   bool unproven_ = false;    ///< one of them closed without saying so
   ward_order ward_;
@@ -102,10 +130,15 @@ void process::go_on() {
   const auto now = clock::now();
   const auto give_up_at =
     *ended_at_ + (ward_.strict ? clock::duration{give_up_strict_after} : give_up_after);
-  if (unproven_ || now >= give_up_at || (!ward_.strict && nobody_left(now)))
-    return quit();
   if (ward_.strict)
     ::alarm(longest_sleep.count() + 5);
+  if (!are_children_gone() && now < give_up_at) {
+    again_.set(now + look_pause_);
+    look_pause_ = std::min(2 * look_pause_, look_again_max);
+    return;
+  }
+  if (unproven_ || now >= give_up_at || (!ward_.strict && nobody_left(now)))
+    return quit();
   // I39
   if (!awaited_.empty())
     return again_.set(std::min(give_up_at, now + longest_sleep));
@@ -141,7 +174,7 @@ bool process::nobody_left(clock::time_point now) const {
 
 void process::take_orders() {
   std::string packet(max_packet, '\0');
-  alignas(cmsghdr) char control[CMSG_SPACE(sizeof(int) * (max_awaited + 1))];
+  alignas(cmsghdr) char control[CMSG_SPACE(sizeof(int) * max_descriptors)];
   iovec part{packet.data(), packet.size()};
   msghdr message{};
   message.msg_iov = &part;
@@ -156,7 +189,10 @@ void process::take_orders() {
     // The node has let go of us, or has ended: its pidfd says which. Without one there is no ward.
     orders_.reset();
     if (!knows_ward())
-      quit();
+      return quit();
+    // exec closes the socket too, a moment before the old memory is gone.
+    look_pause_ = look_again_min;
+    look_.set(clock::now() + look_pause_);
     return;
   }
   std::vector<int> descriptors;
@@ -189,11 +225,7 @@ void process::take(std::string_view packet, const std::vector<int>& descriptors)
   const auto first = !knows_ward();
   ward_ = std::move(order);
   if (first) {
-    ward_fd_.emplace(net_.loop, descriptors.front(), [this] { ward_ended(); });
-    for (const auto fd : std::span{descriptors}.subspan(1))
-      // A file cannot be waited for: it is always ready.
-      if (!awaited_.emplace_back(net_.loop, fd, [this, fd] { look_at_awaited(fd); }).ready.valid())
-        look_at_awaited(fd);
+    take_descriptors(descriptors);
     std::string why;
     if (!ward_.tls.empty())
       net_.tls = net::certificates::open(ward_.tls, why);
@@ -207,6 +239,23 @@ void process::take(std::string_view packet, const std::vector<int>& descriptors)
   // No file system is kept busy.
   if (::chdir("/") != 0)
     tell("cannot leave the working directory");
+  if (ward_.has_left)
+    ward_ended("left the cluster while it did not answer");
+}
+
+void process::take_descriptors(const std::vector<int>& descriptors) {
+  std::size_t next = 0;
+  ward_fd_.emplace(net_.loop, descriptors.at(next++), [this] { on_ward_ready(); });
+  if (ward_.has_page)
+    page_.emplace(descriptors.at(next++));
+  if (ward_.has_memory)
+    memory_ = net::channel{descriptors.at(next++)};
+  for (const auto fd : std::span{descriptors}.subspan(next))
+    // A file cannot be waited for: it is always ready.
+    if (!awaited_.emplace_back(net_.loop, fd, [this, fd] { look_at_awaited(fd); }).ready.valid())
+      look_at_awaited(fd);
+  if (page_)
+    look_.set(clock::now());
 }
 
 void process::set_voters(const std::vector<voter_address>& voters) {
@@ -246,21 +295,79 @@ void process::look_at_awaited(int fd) {
   go_on();
 }
 
-void process::ward_ended() {
+void process::look_at_ward() {
+  if (!ward_fd_ || !page_)
+    return;
+  // A process that dies loses its memory first, and its pidfd will tell how it has ended.
+  if (memory_.fd() >= 0 && is_memory_gone(memory_.fd()) && can_run(ward_fd_->owned.fd()))
+    return ward_ended("replaced itself with exec");
+  auto pause = enforce_lease();
+  if (look_pause_ < look_again_max) {
+    pause = std::min<std::chrono::nanoseconds>(pause, look_pause_);
+    look_pause_ *= 2;
+  }
+  look_.set(clock::now() + pause);
+}
+
+std::chrono::nanoseconds process::enforce_lease() {
+  const auto& page = *page_;
+  // The clock first: a lease that is read later cannot have been renewed since.
+  const auto now_ns = net::boot_ns();
+  const bool has_owners = page->owners > 0;
+  const auto end_ns = page->lease_end_ns.load();
+  const std::chrono::nanoseconds left{end_ns - now_ns};
+  if (left.count() > 0 || !has_owners || end_ns == 0) {
+    overdue_since_.reset();
+    if (left.count() > 0)
+      return net::timeout_before(left);
+    const std::chrono::nanoseconds margin{page->margin_ns};
+    return margin.count() > 0 ? net::timeout_before(margin) : look_again_max;
+  }
+  const auto now = clock::now();
+  overdue_since_ = overdue_since_.value_or(now);
+  const int ward = ward_fd_->owned.fd();
+  if ((is_stopped(ward) || now - *overdue_since_ >= watchdog_patience) && can_run(ward)) {
+    has_killed_ = true;
+    send_signal(ward, SIGKILL);
+  }
+  return resend_min;
+}
+
+void process::on_ward_ready() {
   // I39: libuv may call back for a descriptor that is not ready.
-  if (!ward_fd_->owned.has(POLLIN))
+  if (ward_fd_->owned.has(POLLIN))
+    ward_ended(has_killed_ ? "killed by its guardian: it was stopped or frozen beyond its lease"
+                           : how_it_ended(ward_fd_->owned.fd(), oom_kills_));
+}
+
+void process::ward_ended(std::string how) {
+  if (!ward_fd_)
     return;
   // I40: whatever is wrong with this process.
   ::alarm(5);
+  parent_ = std::move(ward_fd_->owned);
+  ward_fd_.reset();
   // Its last orders count: it may have said that it has strict locks.
   while (orders_ && orders_->owned.has(POLLIN))
     take_orders();
   ended_at_ = clock::now();
-  how_ = how_it_ended(ward_fd_->owned.fd(), oom_kills_);
-  ward_fd_.reset();
+  how_ = std::move(how);
+  look_pause_ = look_again_min;
   for (auto& one : links_)
     one.hurry();
   go_on();
+}
+
+bool process::are_children_gone() {
+  if (page_ && (*page_)->first_mark != 0
+      && !kill_marked((*page_)->first_mark, (*page_)->last_mark, parent_.fd())) {
+    has_killed_children_ = true;
+    return false;
+  }
+  if (page_ && has_killed_children_)
+    how_ += "; its guardian has killed the processes that it had started under a lock";
+  page_.reset();
+  return true;
 }
 
 std::string process::certificate() const {
@@ -304,6 +411,12 @@ int run(int order_socket) {
   ::sigprocmask(SIG_SETMASK, &all, nullptr);
   std::signal(SIGALRM, SIG_DFL);
   ::prctl(PR_SET_NAME, "paxtor-guardian");
+  const fork_note note{.pid = ::fork()};
+  if (note.pid > 0) {
+    (void)::send(order_socket, &note, sizeof(note), MSG_NOSIGNAL);
+    ::_exit(0);
+  }
+  ::setsid();
   process{order_socket}.run();
   return 0;
 }

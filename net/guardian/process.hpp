@@ -8,9 +8,11 @@
 ///   node's process --socketpair (orders.hpp)--> guardian ==links (voter_link.hpp)==> voters
 ///
 /// I39 A certificate leaves only after the kernel said that all threads of the ward are gone (its
-///     pidfd is readable), and after everything that its end has to wait for has said that it is
-///     over: one byte on each awaited descriptor. One that closes without saying so proves nothing,
-///     and then neither does the guardian: the ttl decides.
+///     pidfd is readable, or exec has taken their memory), or the node said that it has left; after
+///     the processes that were started under its locks are gone (F10); and after everything that
+///     its end has to wait for has said that it is over: one byte on each awaited descriptor. One
+///     that closes without saying so proves nothing, and then neither does the guardian: the ttl
+///     decides.
 /// I40 The guardian is gone 5 s after its ward at the latest, whatever the network does; if only it
 ///     can free the ward's strict locks, a day after it.
 
@@ -31,7 +33,7 @@ inline constexpr std::chrono::milliseconds resend_min{20};
 inline constexpr std::chrono::milliseconds resend_max{100};
 
 /// The whole life of a guardian; `order_socket` is its end of the socketpair. Returns the exit
-/// status. Needs no thread and, while nothing happens, no CPU.
+/// status. Needs no thread and, while nothing happens, wakes about once in a ttl.
 [[nodiscard]] int run(int order_socket);
 
 } // namespace paxtor::guardian

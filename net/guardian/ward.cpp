@@ -1,5 +1,6 @@
 #include "net/guardian/ward.hpp"
 
+#include <array>
 #include <csignal>
 #include <cstdint>
 #include <cstdio>
@@ -7,13 +8,15 @@
 #include <cstring>
 #include <fstream>
 #include <optional>
-#include <sstream>
 #include <string_view>
 
+#include <fcntl.h>
 #include <sys/ioctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "net/transport/channel.hpp"
 
 namespace paxtor::guardian {
 
@@ -31,19 +34,11 @@ constexpr std::uint64_t info_exit = 1U << 3;
 constexpr unsigned long get_info = _IOWR(0xFF, 11, pidfd_info_v1);
 
 std::string read_file(const std::string& path) {
-  std::ifstream in{path};
-  std::ostringstream out;
-  // Whoever is reaped between open and read takes its file along: `<<` ends there, where a
-  // stream's iterator would throw.
-  out << in.rdbuf();
-  return out.str();
+  return read_file_at(AT_FDCWD, path);
 }
 
-/// The process id behind it, as long as nobody has reaped the process; else -1.
-long pid_behind(int pidfd) {
-  const auto text = read_file("/proc/self/fdinfo/" + std::to_string(pidfd));
-  const auto at = text.find("Pid:");
-  return at == std::string::npos ? -1 : std::strtol(text.c_str() + at + 4, nullptr, 10);
+std::string status_text_of(int pidfd) {
+  return read_file("/proc/" + std::to_string(pid_behind(pidfd)) + "/status");
 }
 
 /// The last field of /proc/PID/stat of a process that waits to be reaped.
@@ -75,6 +70,47 @@ std::optional<int> status_of_reaped(int pidfd) {
 
 int open_pidfd(pid_t process) {
   return static_cast<int>(::syscall(SYS_pidfd_open, process, 0));
+}
+
+long pid_behind(int pidfd) {
+  const auto text = read_file("/proc/self/fdinfo/" + std::to_string(pidfd));
+  const auto at = text.find("Pid:");
+  return at == std::string::npos ? -1 : std::strtol(text.c_str() + at + 4, nullptr, 10);
+}
+
+void send_signal(int pidfd, int number) {
+  ::syscall(SYS_pidfd_send_signal, pidfd, number, nullptr, 0);
+}
+
+std::string read_file_at(int folder, const std::string& path) {
+  const net::channel file{::openat(folder, path.c_str(), O_RDONLY | O_CLOEXEC)};
+  std::string text;
+  std::array<char, 4096> part{};
+  for (ssize_t got = 0; (got = ::read(file.fd(), part.data(), part.size())) > 0;)
+    text.append(part.data(), static_cast<std::size_t>(got));
+  return text;
+}
+
+bool can_run(int pidfd) {
+  // The line is missing once the process has given up its memory.
+  return status_text_of(pidfd).find("\nCoreDumping:\t0") != std::string::npos;
+}
+
+bool is_stopped(int pidfd) {
+  const auto status = status_text_of(pidfd);
+  return status.find("\nState:\tT") != std::string::npos
+         || status.find("\nState:\tt") != std::string::npos;
+}
+
+int open_own_memory() {
+  // The file keeps to the memory that the process had when it was opened.
+  net::channel maps{::open("/proc/self/maps", O_RDONLY | O_CLOEXEC)};
+  return maps.fd() < 0 || is_memory_gone(maps.fd()) ? -1 : maps.release();
+}
+
+bool is_memory_gone(int memory) {
+  char byte = 0;
+  return ::lseek(memory, 0, SEEK_SET) == 0 && ::read(memory, &byte, 1) == 0;
 }
 
 std::string words_of_status(int status) {

@@ -15,6 +15,26 @@ namespace paxtor::guardian {
 /// inherited by programs that this one runs.
 [[nodiscard]] int open_pidfd(pid_t process);
 
+/// The number in /proc of the process behind it, as long as nobody has reaped the process; else -1.
+[[nodiscard]] long pid_behind(int pidfd);
+
+void send_signal(int pidfd, int number);
+
+/// A file of /proc, by a path that may be relative to `folder`. Empty if it cannot be read.
+[[nodiscard]] std::string read_file_at(int folder, const std::string& path);
+
+/// Whether a signal or a debugger has stopped the process.
+[[nodiscard]] bool is_stopped(int pidfd);
+
+/// False for a process that exits or writes a core dump, and if /proc does not tell.
+[[nodiscard]] bool can_run(int pidfd);
+
+/// A descriptor for `is_memory_gone`, of the calling process. -1: /proc does not offer one.
+[[nodiscard]] int open_own_memory();
+
+/// True if no thread uses that memory any more: the process has ended, or has called exec.
+[[nodiscard]] bool is_memory_gone(int memory);
+
 /// "killed by signal 9 (SIGKILL)", "exited with status 70". `status` is as wait(2) has it.
 [[nodiscard]] std::string words_of_status(int status);
 

@@ -77,6 +77,7 @@ std::atomic<spdlog::logger*> target{nullptr};
 std::atomic<spdlog::logger*> stderr_logger{nullptr};
 std::atomic<log_format> chosen_log_format{log_format::text};
 std::atomic<queue*> lines{nullptr};
+std::atomic<bool (*)(level, std::string_view)> diversion{nullptr};
 
 bool writes_json_to_stderr() {
   return chosen_log_format == log_format::json;
@@ -152,7 +153,8 @@ void write(spdlog::logger& to, const line& what, std::uint64_t lost) noexcept {
     if (lost > 0)
       to.log(what.when, spdlog::source_loc{}, spdlog::level::warn,
              std::string{loss} + " count=" + std::to_string(lost));
-    to.log(what.when, spdlog::source_loc{}, spdlog_level(what.how), what.text);
+    if (const auto take = diversion.load(); take == nullptr || !take(what.how, what.text))
+      to.log(what.when, spdlog::source_loc{}, spdlog_level(what.how), what.text);
   } catch (...) {
     // A full disk under the log must not stop a node.
   }
@@ -374,6 +376,10 @@ void write_line(level how, std::string_view what, const std::string* node,
 
 void set_format(log_format format) {
   chosen_log_format = format;
+}
+
+void divert_log(bool (*take)(level how, std::string_view text)) {
+  diversion = take;
 }
 
 void set_level(level least) {

@@ -33,6 +33,10 @@ void set_format(log_format format);
 /// Opens the log of this process, and sets what all its nodes say. Before that lines go nowhere.
 void set_level(level least);
 
+/// From now on `take` gets each line of text first, on the log's thread. If it returns true, the
+/// line goes nowhere else.
+void divert_log(bool (*take)(level how, std::string_view text));
+
 /// A fact of a line. Values with spaces are quoted.
 struct fact {
   std::string_view key;

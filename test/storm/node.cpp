@@ -42,23 +42,6 @@ std::string text_of(const std::string& path) {
   return out.str();
 }
 
-/// The guardians that this process has started.
-std::vector<pid_t> guardians_of(pid_t parent) {
-  std::vector<pid_t> result;
-  for (const auto& entry : fs::directory_iterator("/proc")) {
-    const auto name = entry.path().filename().string();
-    if (name.front() < '1' || name.front() > '9')
-      continue;
-    // PID (NAME) STATE PARENT
-    const auto stat = text_of("/proc/" + name + "/stat");
-    const auto end = stat.rfind(')');
-    if (end != std::string::npos && std::atoi(stat.c_str() + end + 4) == parent
-        && stat.find("(paxtor-guardian)") != std::string::npos)
-      result.push_back(std::stoi(name));
-  }
-  return result;
-}
-
 /// Runs a command to its end. False: it failed.
 bool run(const std::vector<std::string>& command) {
   return tools::process{command}.wait(std::chrono::seconds{10}) == 0;
@@ -224,7 +207,9 @@ void node::ended(int status, boot_time now) {
     ::kill(pid, SIGCONT);
   guardians_paused_.clear();
   const bool was_ready = std::exchange(ready_, false);
-  paused_ = false;
+  const bool was_paused = std::exchange(paused_, false);
+  // A guardian kills a node that is stopped beyond its lease.
+  const bool outlived_lease = status == watchdog_status || status == 128 + SIGKILL;
   if (killed_ || (leaving_ && status == tools::exit_ok)) {
     // As was wanted.
   } else if (copy_ == copying::put_back && status == tools::exit_unavailable
@@ -233,8 +218,8 @@ void node::ended(int status, boot_time now) {
     lost_ = true;
   } else if (now - last_full_ < aftermath) {
     ++full_ends_;
-  } else if (status == watchdog_status
-             && (now - last_starved_ < aftermath || stalled_lately(now))) {
+  } else if (outlived_lease
+             && (was_paused || now - last_starved_ < aftermath || stalled_lately(now))) {
     ++watchdog_ends_;
   } else if (status == tools::exit_unavailable && !was_ready) {
     ++joins_given_up_;
@@ -265,7 +250,7 @@ std::string node::last_words() const {
 }
 
 void node::signal_guardians(int number) {
-  for (const auto pid : guardians_of(child_->pid()))
+  for (const auto pid : tools::guardians_of(child_->pid()))
     ::kill(pid, number);
 }
 
@@ -273,7 +258,7 @@ void node::pause(bool guardian_too) {
   if (!running() || paused_)
     return;
   if (guardian_too) {
-    guardians_paused_ = guardians_of(child_->pid());
+    guardians_paused_ = tools::guardians_of(child_->pid());
     signal_guardians(SIGSTOP);
   }
   events_.write("stop " + life() + " " + count(tools::boot_now()));

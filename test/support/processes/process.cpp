@@ -5,6 +5,7 @@
 #include <climits>
 #include <csignal>
 #include <cstring>
+#include <filesystem>
 #include <system_error>
 
 #include <fcntl.h>
@@ -12,6 +13,8 @@
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "net/guardian/ward.hpp"
 
 extern char** environ;
 
@@ -242,6 +245,23 @@ void process::write_line(const std::string& line) {
 
 void process::close_stdin() {
   close_if_open(stdin_);
+}
+
+std::vector<pid_t> guardians_of(pid_t ward) {
+  namespace fs = std::filesystem;
+  const auto text_of = [](const fs::path& file) { return guardian::read_file_at(AT_FDCWD, file); };
+  std::vector<pid_t> result;
+  for (const auto& entry : fs::directory_iterator{"/proc"}) {
+    if (text_of(entry.path() / "comm") != "paxtor-guardian\n")
+      continue;
+    // It has a pidfd of its ward.
+    std::error_code ended;
+    for (fs::directory_iterator file{entry.path() / "fdinfo", ended}, end; !ended && file != end;
+         file.increment(ended))
+      if (text_of(*file).find("\nPid:\t" + std::to_string(ward) + "\n") != std::string::npos)
+        result.push_back(std::stoi(entry.path().filename()));
+  }
+  return result;
 }
 
 std::string own_program() {

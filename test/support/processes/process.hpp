@@ -86,6 +86,9 @@ private:
   std::optional<int> status_;
 };
 
+/// The guardians that watch this process. They are no children of it.
+[[nodiscard]] std::vector<pid_t> guardians_of(pid_t ward);
+
 /// This program's own file.
 [[nodiscard]] std::string own_program();
 

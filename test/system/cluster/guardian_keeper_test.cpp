@@ -10,7 +10,7 @@
 #include <netdb.h>
 #include <paxtor/config.hpp>
 #include <poll.h>
-#include <sys/wait.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include "actors/guardian/guardian_keeper.hpp"
@@ -108,9 +108,9 @@ TEST_CASE("keeper: starts another guardian when one ends, and none is left after
   REQUIRE(eventually(in_time, [&] { return keeper->status()["started"] == 2; }));
   const auto second = linked_guardian(*keeper);
   CHECK(second != first);
-  CHECK(parent_of(first) == -1);
-  keeper->stop(true);
-  CHECK(parent_of(second) == -1);
+  CHECK_FALSE(alive(first));
+  keeper->stop(paxtor::actors::stay_end::closed);
+  CHECK_FALSE(alive(second));
   CHECK(keeper->status()["on"] == false);
   CHECK(voter.heard() == 0);
 }
@@ -124,7 +124,7 @@ TEST_CASE("keeper: a child that somebody else has reaped is no trouble") {
   kill(first, SIGKILL);
   REQUIRE(eventually(in_time, [&] { return keeper->status()["started"] == 2; }));
   linked_guardian(*keeper);
-  keeper->stop(true);
+  keeper->stop(paxtor::actors::stay_end::closed);
   std::signal(SIGCHLD, before);
 }
 
@@ -145,7 +145,7 @@ TEST_CASE("keeper: names of voters that were not found, or have moved, are looke
   later = true;
   // It is looked up every 5 s.
   REQUIRE(eventually(50s, [&] { return keeper->status()["linked"] == 1; }));
-  keeper->stop(true);
+  keeper->stop(paxtor::actors::stay_end::closed);
 }
 
 TEST_CASE("keeper: without a farewell the guardian stays") {
@@ -157,7 +157,20 @@ TEST_CASE("keeper: without a farewell the guardian stays") {
   poll(nullptr, 0, 200);
   CHECK(alive(guardian));
   kill(guardian, SIGKILL);
-  CHECK(waitpid(guardian, nullptr, 0) == guardian);
+}
+
+TEST_CASE("keeper: a guardian is no child of its node, and reports a leave that nobody has heard") {
+  fake_voter voter{fake_voter::manner::certifies};
+  const auto keeper = keeper_of(voter);
+  keeper->start(paxtor::node_id{5});
+  const auto guardian = linked_guardian(*keeper);
+  int is_subreaper = 0;
+  prctl(PR_GET_CHILD_SUBREAPER, &is_subreaper);
+  CHECK((is_subreaper != 0 || parent_of(guardian) != getpid()));
+  keeper->stop(paxtor::actors::stay_end::unheard);
+  REQUIRE(eventually(in_time, [&] { return !alive(guardian); }));
+  CHECK(voter.proof().node == paxtor::node_id{5});
+  CHECK(voter.proof().detail == "left the cluster while it did not answer");
 }
 
 } // namespace guardian_keeper_test

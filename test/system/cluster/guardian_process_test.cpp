@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <poll.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -45,9 +46,12 @@ public:
                    const std::vector<int>& awaits = {}, const net::tls_files& tls = {},
                    const words& command = {"sleep", "1000"})
       : ward_(std::make_unique<process>(command)) {
+    // Kernels before 6.15 forget how a process has ended once another has reaped it.
+    ::prctl(PR_SET_CHILD_SUBREAPER, 1);
     std::string why;
     child_ = guardian_child::start(PAXTOR_GUARDIAN, why);
     REQUIRE_MESSAGE(child_, why);
+    REQUIRE(eventually(in_time, [&] { return child_->receive(why) && child_->has_forked(); }));
     const auto ward = guardian::open_pidfd(ward_->pid());
     REQUIRE(ward >= 0);
     std::vector<int> descriptors{ward};

@@ -76,6 +76,22 @@ TEST_CASE("guardian: a killed owner's lock is granted at once, and its guardian 
   CHECK(gone(one.guardian));
 }
 
+TEST_CASE(
+  "guardian: a stopped owner is dead before the next one begins, and a stopped waiter lives") {
+  three_nodes nodes;
+  contest all{nodes};
+  const auto idle = nodes.client("idle");
+  (void)guardian_of(*idle);
+  idle->signal(SIGSTOP);
+  all.holder->signal(SIGSTOP);
+  (void)all.granted_after(clock::now());
+  CHECK(all.holder->wait(in_time) == 128 + SIGKILL);
+  CHECK(gone(all.guardian));
+  idle->signal(SIGCONT);
+  idle->write_json({{"op", "hold"}, {"id", 3}, {"key", "other"}});
+  CHECK(answer(*idle, 3, in_time).contains("token"));
+}
+
 TEST_CASE("guardian: a strict owner's lock too") {
   three_nodes nodes{"1s"};
   const auto holder =
@@ -144,16 +160,16 @@ TEST_CASE("guardian: killed with its node, or switched off, the ttl decides") {
   CHECK(seconds_since(start) > silence);
 }
 
-TEST_CASE("guardian: a node that leaves takes it along, and reaps it") {
+TEST_CASE("guardian: a node that leaves takes it along") {
   three_nodes nodes;
   const auto client = nodes.client("client");
   const auto guardian = guardian_of(*client);
-  CHECK(parent_of(guardian) == client->pid());
+  CHECK(parent_of(guardian) != client->pid());
   // One that is frozen does not keep its node from leaving.
   kill(guardian, SIGSTOP);
   client->close_stdin();
   CHECK(client->wait(in_time) == 0);
-  CHECK(parent_of(guardian) == -1);
+  CHECK_FALSE(alive(guardian));
   CHECK(nodes.mark().left().size() == 6);
   nodes.node("a").signal(SIGTERM);
   CHECK(nodes.node("a").wait(in_time) == 0);

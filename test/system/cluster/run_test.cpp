@@ -462,11 +462,7 @@ TEST_CASE("run: the death of a node in a container is reported") {
   successor next{nodes};
   // The guardian is stopped, so it reports only if the init waits for it.
   (void)guardian_of(*box.outside);
-  pid_t guardian = -1;
-  for (const auto pid : nodes.mark().left())
-    if (parent_of(pid) == box.node)
-      guardian = pid;
-  REQUIRE(guardian > 0);
+  const auto guardian = paxtor::tools::guardians_of(box.node).at(0);
   ::kill(guardian, SIGSTOP);
   ::kill(box.node, number);
   REQUIRE(eventually(in_time, [&] { return parent_of(box.node) < 0; }));
@@ -594,9 +590,8 @@ TEST_CASE("run: a SIGKILL of the whole container costs the ttl") {
   box.hold_lock();
   successor next{nodes};
   // The kernel kills them one by one. A stopped guardian cannot win that race by chance.
-  for (const auto pid : nodes.mark().left())
-    if (parent_of(pid) == box.node)
-      ::kill(pid, SIGSTOP);
+  for (const auto pid : paxtor::tools::guardians_of(box.node))
+    ::kill(pid, SIGSTOP);
   ::kill(box.init, SIGKILL);
   CHECK(next.end_of_holder() == "expired");
   CHECK_FALSE(alive(box.node));
