@@ -8,6 +8,9 @@ else()
   set(paxtor_c_exports "${PROJECT_SOURCE_DIR}/actors/c/exports.map")
   # nodelete: a node's threads and the handlers of fork outlive dlclose.
   target_link_options(paxtor_c PRIVATE "LINKER:--version-script=${paxtor_c_exports}" LINKER:-z,nodelete LINKER:-z,defs)
+  # With a RUNPATH, the loader would ignore the program's own path. A Python that brings its own OpenSSL would then get
+  # the system's, which may be too old for its module ssl.
+  target_link_options(paxtor_c PRIVATE LINKER:--disable-new-dtags)
   # Every release keeps this SOVERSION.
   set_target_properties(paxtor_c PROPERTIES SOVERSION 1 LINK_DEPENDS "${paxtor_c_exports}")
   if(paxtor_caf_type STREQUAL "SHARED_LIBRARY" AND NOT VCPKG_TOOLCHAIN)

@@ -77,8 +77,7 @@ call lock_call(const keys& wanted, const lock_options& options, caf::actor_addr 
   call_body body{registry::command{std::move(command)}, options.deadline,
                  "the requesting actor owns the lock: send the request with request(), from an "
                  "actor of the actor system that joined"};
-  if (waiter)
-    body.site = actors::current_lock_call_site();
+  body.site = actors::current_lock_call_site();
   body.waiter = std::move(waiter);
   return {std::make_shared<const call_body>(std::move(body))};
 }

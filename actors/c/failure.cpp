@@ -2,6 +2,8 @@
 
 #include <paxtor/error.hpp>
 
+#include "actors/common/answers.hpp"
+
 namespace paxtor::c {
 
 namespace {
@@ -39,5 +41,11 @@ int status_of(errc code) {
 } // namespace
 
 failure::failure(const caf::error& error) : failure(status_of(code_of(error)), describe(error)) {}
+
+failure::failure(const session::failed& outcome) : failure(actors::error_for(outcome)) {
+  if (outcome.code == errc::outcome_unknown
+      || (outcome.code == errc::timed_out && !outcome.was_queued))
+    *this = {PAXTOR_UNREACHABLE, "the cluster has not answered in time; nothing is held"};
+}
 
 } // namespace paxtor::c

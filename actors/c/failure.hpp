@@ -10,11 +10,15 @@
 
 #include <paxtor/paxtor.h>
 
+#include "libpaxtor/session/client/agent.hpp"
+
 namespace paxtor::c {
 
 struct failure : std::runtime_error {
   failure(int code, const std::string& text) : std::runtime_error(text), status(code) {}
   explicit failure(const caf::error& error);
+  /// Of a request for a lock.
+  explicit failure(const session::failed& outcome);
 
   /// A status of <paxtor/paxtor.h>.
   int status;

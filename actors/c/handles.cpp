@@ -3,84 +3,56 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
-#include <limits>
-#include <string>
 #include <utility>
 
 #include <fcntl.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include <caf/event_based_actor.hpp>
+#include <caf/logger.hpp>
 #include <caf/send.hpp>
 
-#include <paxtor/adopt.hpp>
-
+#include "actors/c/embedded_node.hpp"
+#include "libpaxtor/base/characters.hpp"
+#include "libpaxtor/base/text.hpp"
 #include "net/transport/descriptors.hpp"
 
 namespace paxtor::c {
 
 namespace {
 
-failure lock_lost() {
-  return {PAXTOR_OWNERSHIP_LOST, "the node is losing its lease: stop the work and release the lock "
-                                 "at once, or the process exits with status 70"};
-}
-
-template <class Condition>
-void wait_until(std::condition_variable& changed, table_guard& guard, wait_limit timeout,
-                Condition holds) {
-  if (!timeout)
-    changed.wait(guard, holds);
-  else if (timeout->count() > 0)
-    changed.wait_for(guard, *timeout, holds);
-}
+/// A spawn leaves the system's logger with the calling thread. The end of the system would then
+/// wait until that thread of the program has ended.
+struct forget_logger_guard {
+  forget_logger_guard() = default;
+  forget_logger_guard(const forget_logger_guard&) = delete;
+  forget_logger_guard& operator=(const forget_logger_guard&) = delete;
+  ~forget_logger_guard() { CAF_SET_LOGGER_SYS(nullptr); }
+};
 
 } // namespace
 
+handle_end make_reason(int status, const std::string& text) {
+  return std::make_shared<const failure>(status, text);
+}
+
 // -- handle ---------------------------------------------------------------------------------------
 
-handle::handle(std::mutex& mutex, std::shared_ptr<embedded_node> node)
-    : mutex_(mutex), node_(std::move(node)) {}
+handle::handle(paxtor_handle number, std::shared_ptr<embedded_node> node)
+    : number_(number), node_(std::move(node)) {}
 
 handle::~handle() {
   if (event_ >= 0)
     ::close(event_);
 }
 
-void handle::spawn(
-  std::function<caf::message_handler(caf::event_based_actor*, const cluster&)> begin) {
-  actor_ = system().spawn([this, begin = std::move(begin),
-                           api = node_->api()](caf::event_based_actor* self) -> caf::behavior {
-    // CAF destroys last what was attached first. So the node has seen this end when `close`
-    // returns, and the same thread finds the key free if it asks again.
-    self->attach_functor([last = std::shared_ptr<void>{nullptr, [this](void*) { on_exit(); }}] {});
-    return begin(self, api).or_else([self](caf::close_atom) { self->quit(); });
-  });
-  actor_runs_ = true;
-}
-
-void handle::on_exit() {
-  const std::lock_guard guard{mutex_};
-  actor_runs_ = false;
-  on_actor_ended(false);
-  end({PAXTOR_FAILED, "the handle's actor has ended unexpectedly"});
-  changed_.notify_all();
-}
-
-void handle::end(const failure& reason) {
+void handle::end(const handle_end& reason) {
   if (reason_)
     return;
-  if (actor_runs_)
-    caf::anon_send(actor_, caf::close_atom_v);
   reason_ = reason;
   announce();
-}
-
-std::shared_ptr<embedded_node> handle::close(table_guard& guard) {
-  changed_.wait(guard, [this] { return !actor_runs_; });
-  on_actor_ended(true);
-  actor_ = nullptr;
-  return std::move(node_);
+  wake_threads();
 }
 
 int handle::check() {
@@ -103,141 +75,149 @@ int handle::open_descriptor() {
   return copy;
 }
 
+void handle::notify_once(std::shared_ptr<queue_handle> queue) {
+  if (has_news_ || reason_)
+    queue->post(number_);
+  else if (std::ranges::find(queues_, queue) == queues_.end())
+    queues_.push_back(std::move(queue));
+}
+
+void handle::forget_queue(const std::shared_ptr<queue_handle>& queue) {
+  std::erase(queues_, queue);
+}
+
 void handle::announce() {
-  changed_.notify_all();
+  const bool is_readable = has_news_ || reason_;
+  if (is_readable)
+    for (const auto& queue : std::exchange(queues_, {}))
+      queue->post(number_);
   if (event_ < 0)
     return;
-  if (eventfd_t ignored = 0; has_news_ || reason_)
+  if (eventfd_t ignored = 0; is_readable)
     ::eventfd_write(event_, 1);
   else
     ::eventfd_read(event_, &ignored);
 }
 
 void handle::set_news(bool has_news) {
-  has_news_ = has_news;
-  announce();
+  if (std::exchange(has_news_, has_news) != has_news)
+    announce();
 }
 
-bool handle::take_news(table_guard& guard, wait_limit timeout) {
+bool handle::await_news(table_guard& guard, wait_limit timeout) {
   // Another thread may take the grant first.
-  wait_until(changed_, guard, timeout, [this] { return has_news_ || reason_ || is_held(); });
+  wait_until(guard, timeout, [this] { return has_news_ || reason_ || is_held(); });
   handle::check();
-  if (!has_news_)
+  return has_news_;
+}
+
+// -- queue_handle ---------------------------------------------------------------------------------
+
+int queue_handle::wait(table_guard& guard, wait_limit timeout) {
+  return await_news(guard, timeout) ? PAXTOR_OK : PAXTOR_PENDING;
+}
+
+void queue_handle::post(paxtor_handle news) {
+  if (has_ended())
+    return;
+  posted_.push_back(news);
+  set_news(true);
+  wake_threads();
+}
+
+std::size_t queue_handle::read(std::span<paxtor_handle> into) {
+  const auto count = std::min(into.size(), posted_.size());
+  const auto end = posted_.begin() + static_cast<std::ptrdiff_t>(count);
+  std::copy(posted_.begin(), end, into.begin());
+  posted_.erase(posted_.begin(), end);
+  set_news(!posted_.empty());
+  return count;
+}
+
+// -- join_handle ----------------------------------------------------------------------------------
+
+int join_handle::wait(table_guard& guard, wait_limit timeout) {
+  await_news(guard, timeout);
+  return check();
+}
+
+int join_handle::check() {
+  handle::check();
+  if (!problem_.empty())
+    throw failure{PAXTOR_UNREACHABLE, problem_};
+  return has_news() ? PAXTOR_OK : PAXTOR_PENDING;
+}
+
+void join_handle::on_attempt_ended(std::string problem) {
+  problem_ = std::move(problem);
+  set_news(true);
+  wake_threads();
+}
+
+// -- log_handle -----------------------------------------------------------------------------------
+
+int log_handle::wait(table_guard& guard, wait_limit timeout) {
+  return await_news(guard, timeout) ? PAXTOR_OK : PAXTOR_PENDING;
+}
+
+bool log_handle::add(std::uint32_t level, std::string_view text) {
+  if (lines_.size() == max_lines)
     return false;
-  set_news(false);
+  lines_.emplace_back(level, whole_characters(text, sizeof(paxtor_log_line::text) - 1));
+  set_news(true);
+  wake_threads();
   return true;
 }
 
-void handle::wait_for_end(table_guard& guard, wait_limit timeout) {
-  wait_until(changed_, guard, timeout, [this] { return reason_.has_value(); });
-}
-
-// -- lock_handle ----------------------------------------------------------------------------------
-
-lock_handle::lock_handle(std::mutex& mutex, std::shared_ptr<embedded_node> node,
-                         std::vector<key> wanted, lock_options options)
-    : handle(mutex, std::move(node)), wanted_(std::move(wanted)), options_(std::move(options)) {}
-
-void lock_handle::start() {
-  holder_.emplace(system(), true);
-  spawn([this](caf::event_based_actor* self, const cluster& api) {
-    std::unique_lock started{mutex()};
-    adopt(self, caf::actor_cast<caf::actor>(*holder_));
-    started.unlock();
-    api.lock(self, keys{wanted_}, options_)
-      .then(
-        [this](const grant& granted) {
-          const std::lock_guard guard{mutex()};
-          grant_ = granted;
-          set_news(true);
-        },
-        [this](const caf::error& error) {
-          const std::lock_guard guard{mutex()};
-          // The owner ends now, so it keeps nothing that it may have been granted.
-          if (code_of(error) == errc::outcome_unknown)
-            end({PAXTOR_TIMED_OUT, "the cluster has not answered in time; nothing is held"});
-          else
-            end(failure{error});
-        });
-    return caf::message_handler{};
-  });
-}
-
-void lock_handle::on_actor_ended(bool is_closed) {
-  end(lock_lost());
-  // A program that has not heard of its grant does no work under it, and need not be ended.
-  if (is_closed || !is_held_)
-    holder_.reset();
-}
-
-void lock_handle::end_if_invalid() {
-  // The clock may know before the node's threads have run.
-  if (grant_ && !has_ended() && !grant_->valid())
-    end(lock_lost());
-}
-
-int lock_handle::wait(table_guard& guard, wait_limit timeout) {
-  if (take_news(guard, timeout)) {
-    end_if_invalid();
-    is_held_ = !has_ended();
-  }
-  return check();
-}
-
-int lock_handle::check() {
-  end_if_invalid();
-  handle::check();
-  return is_held_ ? PAXTOR_OK : PAXTOR_PENDING;
-}
-
-void lock_handle::require_held() const {
-  if (!is_held_)
-    throw failure{PAXTOR_INVALID, "the lock was not granted: paxtor_wait must succeed first"};
-}
-
-int lock_handle::wait_lost(table_guard& guard, wait_limit timeout) {
-  require_held();
-  wait_for_end(guard, timeout);
-  return check();
-}
-
-paxtor_grant lock_handle::read_grant(std::uint32_t index) const {
-  require_held();
-  if (index >= wanted_.size())
-    throw failure{PAXTOR_INVALID, "the lock has no key with the index " + std::to_string(index)};
-  const auto& granted = grant_->keys();
-  const auto position = std::ranges::find(granted, wanted_[index].text()) - granted.begin();
-  const auto left = has_ended() ? std::chrono::nanoseconds{0} : grant_->time_left();
-  return {.size = sizeof(paxtor_grant),
-          .slot = grant_->slot(static_cast<std::size_t>(position)),
-          .token = grant_->token(),
-          .time_left_ms = left == std::chrono::nanoseconds::max()
-                            ? std::numeric_limits<std::int64_t>::max()
-                            : std::chrono::floor<std::chrono::milliseconds>(left).count()};
+std::optional<paxtor_log_line> log_handle::read() {
+  if (lines_.empty())
+    return std::nullopt;
+  paxtor_log_line line{};
+  line.level = lines_.front().first;
+  lines_.front().second.copy(line.text, sizeof line.text - 1);
+  lines_.pop_front();
+  set_news(!lines_.empty());
+  return line;
 }
 
 // -- observer_handle ------------------------------------------------------------------------------
 
-observer_handle::observer_handle(std::mutex& mutex, std::shared_ptr<embedded_node> node,
-                                 key observed)
-    : handle(mutex, std::move(node)), observed_(std::move(observed)) {}
-
-void observer_handle::start() {
-  spawn([this](caf::event_based_actor* self, const cluster& api) {
-    api.observe(self, observed_);
-    return caf::message_handler{[this](const holder_report& report) {
-      const std::lock_guard guard{mutex()};
-      newest_ = report;
-      set_news(true);
-    }};
-  });
+void observer_handle::start(std::mutex& mutex, const key& observed) {
+  const auto on_exit = [this, &mutex](void*) {
+    const std::lock_guard guard{mutex};
+    actor_runs_ = false;
+    end(make_reason(PAXTOR_FAILED, "the observer's actor has ended unexpectedly"));
+    wake_threads();
+  };
+  const auto on_report = [this, &mutex](const holder_report& report) {
+    const std::lock_guard guard{mutex};
+    newest_ = report;
+    set_news(true);
+    wake_threads();
+  };
+  const forget_logger_guard afterwards;
+  actor_ =
+    node().system().spawn([=, api = node().api()](caf::event_based_actor* self) -> caf::behavior {
+      // CAF destroys last what was attached first, so the node has seen this end by then.
+      self->attach_functor([last = std::shared_ptr<void>{nullptr, on_exit}] {});
+      api.observe(self, observed);
+      return {on_report, [self](caf::close_atom) { self->quit(); }};
+    });
+  actor_runs_ = true;
 }
 
 int observer_handle::wait(table_guard& guard, wait_limit timeout) {
-  if (!take_news(guard, timeout))
+  if (!await_news(guard, timeout))
     return PAXTOR_PENDING;
+  set_news(false);
   taken_ = std::move(newest_);
   return PAXTOR_OK;
+}
+
+void observer_handle::close(table_guard& guard) {
+  if (actor_)
+    caf::anon_send(std::exchange(actor_, nullptr), caf::close_atom_v);
+  wait_until(guard, std::nullopt, [this] { return !actor_runs_; });
 }
 
 paxtor_holder observer_handle::read_holder(std::uint32_t index) const {

@@ -1,26 +1,32 @@
 #pragma once
 
 /// \file
-/// Locks and observers: each is an actor that ordinary threads wait for.
+/// What threads and event loops wait for: the base of all handles, and all kinds but locks.
 
 #include <chrono>
 #include <condition_variable>
+#include <cstddef>
 #include <cstdint>
-#include <functional>
+#include <deque>
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
-#include <caf/event_based_actor.hpp>
-#include <caf/scoped_actor.hpp>
+#include <caf/actor.hpp>
 
 #include <paxtor/cluster.hpp>
 
-#include "actors/c/embedded_node.hpp"
 #include "actors/c/failure.hpp"
 
 namespace paxtor::c {
+
+class embedded_node;
+class queue_handle;
 
 /// Holds the one mutex of all handles. Every member function below requires that mutex.
 using table_guard = std::unique_lock<std::mutex>;
@@ -28,15 +34,17 @@ using table_guard = std::unique_lock<std::mutex>;
 /// Empty: for ever.
 using wait_limit = std::optional<std::chrono::milliseconds>;
 
-/// REQUIRES: once its actor has started, `close` has returned before the destructor runs.
-class handle {
+/// Shared, so that the end of many handles allocates nothing.
+using handle_end = std::shared_ptr<const failure>;
+
+[[nodiscard]] handle_end make_reason(int status, const std::string& text);
+
+class handle : public std::enable_shared_from_this<handle> {
 public:
-  handle(std::mutex& mutex, std::shared_ptr<embedded_node> node);
+  handle(paxtor_handle number, std::shared_ptr<embedded_node> node);
   handle(const handle&) = delete;
   handle& operator=(const handle&) = delete;
   virtual ~handle();
-
-  virtual void start() = 0;
 
   /// These two return PAXTOR_OK or PAXTOR_PENDING, as `paxtor_wait` and `paxtor_check` do.
   /// THROWS: failure, once the handle has ended.
@@ -45,92 +53,121 @@ public:
 
   /// The caller closes it.
   [[nodiscard]] int open_descriptor();
+  /// As `paxtor_notify`.
+  void notify_once(std::shared_ptr<queue_handle> queue);
+  void forget_queue(const std::shared_ptr<queue_handle>& queue);
 
-  /// Tells all who wait, and asks the actor to quit. Only the first reason counts.
-  void end(const failure& reason);
+  /// Tells all who wait. Only the first reason counts.
+  void end(const handle_end& reason);
 
-  /// Waits until the actor has ended, and frees its locks. Drop the result without the mutex,
-  /// because the node leaves with its last reference. REQUIRES: `end` was called.
-  [[nodiscard]] std::shared_ptr<embedded_node> close(table_guard& guard);
+  /// Gives up what the handle has in its node. It may let go of the mutex meanwhile.
+  /// REQUIRES: `end` was called, and the caller keeps the node alive.
+  virtual void close(table_guard& /*guard*/) {}
+  /// Drop the result without the mutex, because the node leaves with its last reference.
+  [[nodiscard]] std::shared_ptr<embedded_node> take_node() { return std::move(node_); }
 
+  [[nodiscard]] paxtor_handle number() const { return number_; }
   [[nodiscard]] bool belongs_to(const embedded_node& node) const { return node_.get() == &node; }
-
+  [[nodiscard]] bool has_ended() const { return reason_ != nullptr; }
   /// True once the program has been told of a grant, also after its loss.
   [[nodiscard]] virtual bool is_held() const { return false; }
 
+  /// Wakes the threads that wait for this handle. It needs no mutex, and they run sooner without.
+  void wake_threads() { changed_.notify_all(); }
+
 protected:
-  /// `begin` runs in the new actor, without the mutex. It returns the actor's handlers.
-  void spawn(std::function<caf::message_handler(caf::event_based_actor*, const cluster&)> begin);
-
-  /// The actor has ended, or `close` has found that it had.
-  virtual void on_actor_ended(bool /*is_closed*/) {}
-
+  /// Tells descriptors and queues. The caller wakes the threads.
   void set_news(bool has_news);
+  [[nodiscard]] bool has_news() const { return has_news_; }
   /// Waits for news. False: there is none yet. THROWS: as `wait`.
-  bool take_news(table_guard& guard, wait_limit timeout);
-  void wait_for_end(table_guard& guard, wait_limit timeout);
+  bool await_news(table_guard& guard, wait_limit timeout);
 
-  [[nodiscard]] std::mutex& mutex() const { return mutex_; }
-  [[nodiscard]] caf::actor_system& system() const { return node_->system(); }
-  [[nodiscard]] bool has_ended() const { return reason_.has_value(); }
+  template <class Condition>
+  void wait_until(table_guard& guard, wait_limit timeout, Condition holds) {
+    if (!timeout)
+      changed_.wait(guard, holds);
+    else if (timeout->count() > 0)
+      changed_.wait_for(guard, *timeout, holds);
+  }
+
+  [[nodiscard]] embedded_node& node() const { return *node_; }
 
 private:
-  void on_exit();
   void announce();
 
-  std::mutex& mutex_;
+  const paxtor_handle number_;
   std::condition_variable changed_;
   std::shared_ptr<embedded_node> node_;
-  caf::actor actor_;
-  bool actor_runs_ = false;
-  bool has_news_ = false;
-  std::optional<failure> reason_;
+  handle_end reason_;
+  std::vector<std::shared_ptr<queue_handle>> queues_;
   /// An eventfd, once somebody has asked for a descriptor.
   int event_ = -1;
+  bool has_news_ = false;
 };
 
-/// An event-based actor owns the lock. The node kills it when the lease is about to end, and that
-/// tells the holder. But nobody can kill the holder's thread. So the owner adopts a blocking actor,
-/// which stands for that thread and ends only in `close`. Until then the cluster does not hear of
-/// the owner's end, and the watchdog stays armed (F2, F9).
-class lock_handle final : public handle {
+/// The numbers of handles that have news, so that one descriptor serves any number of them.
+class queue_handle final : public handle {
 public:
-  lock_handle(std::mutex& mutex, std::shared_ptr<embedded_node> node, std::vector<key> wanted,
-              lock_options options);
+  explicit queue_handle(paxtor_handle number) : handle(number, nullptr) {}
 
-  void start() override;
   int wait(table_guard& guard, wait_limit timeout) override;
-  int check() override;
-  [[nodiscard]] bool is_held() const override { return is_held_; }
 
-  int wait_lost(table_guard& guard, wait_limit timeout);
-  [[nodiscard]] paxtor_grant read_grant(std::uint32_t index) const;
-
-  [[nodiscard]] const std::vector<key>& wanted() const { return wanted_; }
+  void post(paxtor_handle news);
+  /// Returns how many it has written.
+  std::size_t read(std::span<paxtor_handle> into);
 
 private:
-  void on_actor_ended(bool is_closed) override;
-  void require_held() const;
-  void end_if_invalid();
-
-  const std::vector<key> wanted_;
-  const lock_options options_;
-  std::optional<caf::scoped_actor> holder_;
-  std::optional<grant> grant_;
-  bool is_held_ = false;
+  std::deque<paxtor_handle> posted_;
 };
 
+/// A node from `paxtor_start_join`. It has news from its first outcome on, and ends if it gives up.
+class join_handle final : public handle {
+public:
+  explicit join_handle(paxtor_handle number) : handle(number, nullptr) {}
+
+  int wait(table_guard& guard, wait_limit timeout) override;
+  int check() override;
+
+  /// `problem` is empty once the node has joined.
+  void on_attempt_ended(std::string problem);
+
+private:
+  std::string problem_;
+};
+
+/// The lines of the log that the program has not read yet.
+class log_handle final : public handle {
+public:
+  /// With more, a line goes to stderr.
+  static constexpr std::size_t max_lines = 4096;
+
+  explicit log_handle(paxtor_handle number) : handle(number, nullptr) {}
+
+  int wait(table_guard& guard, wait_limit timeout) override;
+
+  /// False: it is full.
+  [[nodiscard]] bool add(std::uint32_t level, std::string_view text);
+  /// Empty: no line waits.
+  [[nodiscard]] std::optional<paxtor_log_line> read();
+
+private:
+  std::deque<std::pair<std::uint32_t, std::string>> lines_;
+};
+
+/// An actor that observes a key. REQUIRES: after `start`, `close` returns before its destructor.
 class observer_handle final : public handle {
 public:
-  observer_handle(std::mutex& mutex, std::shared_ptr<embedded_node> node, key observed);
+  using handle::handle;
 
-  void start() override;
+  void start(std::mutex& mutex, const key& observed);
   int wait(table_guard& guard, wait_limit timeout) override;
+  void close(table_guard& guard) override;
 
   [[nodiscard]] paxtor_holder read_holder(std::uint32_t index) const;
 
 private:
-  const key observed_;
+  caf::actor actor_;
+  bool actor_runs_ = false;
   holder_report newest_;
   /// Stays the same while the program reads its holders one by one.
   holder_report taken_;

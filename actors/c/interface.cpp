@@ -2,12 +2,15 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cstddef>
 #include <cstdio>
 #include <cstring>
 #include <exception>
 #include <span>
 #include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include <pthread.h>
@@ -15,6 +18,8 @@
 #include <paxtor/paxtor.h>
 
 #include "actors/c/handle_table.hpp"
+#include "actors/client/watchdog.hpp"
+#include "actors/singleton/specs.hpp"
 
 namespace paxtor::c {
 
@@ -24,6 +29,7 @@ namespace {
 constexpr std::size_t first_options_size = 32 + 2 * sizeof(void*);
 constexpr std::size_t first_grant_size = 24;
 constexpr std::size_t first_holder_size = 552;
+constexpr std::size_t first_log_line_size = 4096;
 /// More is taken for a field that nobody has set.
 constexpr std::size_t max_struct_size = 4096;
 
@@ -108,30 +114,86 @@ void check_flags(std::uint32_t flags, std::uint32_t known) {
                                     + std::to_string(flags & ~known) + ": remove them"};
 }
 
+/// Reads no more of a text than can be valid.
+std::string_view bounded_text(const char* text, std::size_t max_bytes, const char* name) {
+  const auto size = ::strnlen(&required(text, name), max_bytes + 1);
+  if (size > max_bytes)
+    throw failure{PAXTOR_INVALID, std::string{"the "} + name + " is too long: a key has at most "
+                                    + std::to_string(max_term_bytes) + " bytes, and a note "
+                                    + std::to_string(registry::max_note_bytes)};
+  return {text, size};
+}
+
 key key_of(const char* text, std::uint32_t flags) {
-  required(text, "key");
-  auto result = (flags & PAXTOR_JSON_KEYS) != 0 ? key::from_text(text) : key{text};
+  // JSON may have blanks and escapes that the key has not.
+  const auto given = bounded_text(text, 4 * max_term_bytes, "key");
+  auto result = (flags & PAXTOR_JSON_KEYS) != 0 ? key::from_text(given) : key{given};
   if (!result.ok())
     throw failure{PAXTOR_INVALID, result.problem()};
   return result;
 }
 
-paxtor_handle request_lock(handle_table& table, paxtor_handle node, const char* first_key,
-                           std::int64_t timeout_ms, const paxtor_lock_options& given) {
-  check_flags(given.flags, PAXTOR_STRICT | PAXTOR_JSON_KEYS);
-  std::vector<key> wanted{key_of(first_key, given.flags)};
-  for (const auto* more = given.more_keys; more != nullptr && *more != nullptr; ++more)
-    wanted.push_back(key_of(*more, given.flags));
+/// The items before the 0 or NULL that ends a list, which may be NULL itself.
+template <class Item>
+std::span<const Item> items_of(const Item* list, std::size_t max_size) {
+  std::size_t size = 0;
+  while (list != nullptr && size < max_size && list[size] != Item{})
+    ++size;
+  return {list, size};
+}
+
+std::vector<std::string> texts_of(const char* const* list) {
+  const auto texts = items_of(list, SIZE_MAX);
+  return {texts.begin(), texts.end()};
+}
+
+registry::acquire command_for(const char* first_key, std::int64_t timeout_ms,
+                              const paxtor_lock_options& given) {
+  const auto more_keys = items_of(given.more_keys, registry::max_keys_per_acquire);
+  if (more_keys.size() == registry::max_keys_per_acquire)
+    throw failure{PAXTOR_INVALID, "a lock has at most 64 keys"};
   if (given.holders > PAXTOR_SHARED)
     throw failure{PAXTOR_INVALID,
                   "holders is " + std::to_string(given.holders) + ": use 1 to 4096"};
-  const lock_options options{.deadline = limit_of(timeout_ms),
-                             .kind = (given.flags & PAXTOR_STRICT) != 0 ? ownership::strict
-                                                                        : ownership::bounded,
-                             .note = given.note != nullptr ? given.note : "",
-                             .holders = std::max(static_cast<std::uint32_t>(given.holders), 1U),
-                             .lock_delay = std::chrono::milliseconds{given.lock_delay_ms}};
-  return table.request(node, wanted, options, given.caller);
+  registry::acquire command;
+  command.keys.push_back(term::from_canonical(key_of(first_key, given.flags).text()));
+  for (const auto* more : more_keys)
+    command.keys.push_back(term::from_canonical(key_of(more, given.flags).text()));
+  if (timeout_ms == 0)
+    command.mode = registry::acquire_mode::try_once;
+  if ((given.flags & PAXTOR_STRICT) != 0)
+    command.kind = ownership::strict;
+  if (given.note != nullptr)
+    command.note = bounded_text(given.note, registry::max_note_bytes, "note");
+  if (const auto problem = actors::check_note(command.note))
+    throw failure{problem};
+  command.co_holders = std::max(static_cast<std::uint32_t>(given.holders), 1U) - 1;
+  command.delay_ms = static_cast<std::uint64_t>(given.lock_delay_ms);
+  if (command.delay_ms > registry::max_lock_delay_ms)
+    throw failure{PAXTOR_INVALID, "lock_delay is out of range: use 0 to 10 minutes"};
+  return command;
+}
+
+paxtor_handle request_lock(handle_table& table, paxtor_handle node, const char* first_key,
+                           std::int64_t timeout_ms, const paxtor_lock_options& given) {
+  check_flags(given.flags, PAXTOR_STRICT | PAXTOR_JSON_KEYS | PAXTOR_REENTRANT);
+  actors::thread_request asked{command_for(first_key, timeout_ms, given), limit_of(timeout_ms)};
+  const bool is_reentrant = (given.flags & PAXTOR_REENTRANT) != 0;
+  if (given.caller == 0) {
+    if (is_reentrant || given.outer_callers != nullptr || given.blocked_callers != nullptr)
+      throw failure{PAXTOR_INVALID,
+                    "a nested lock needs a caller: set it to paxtor_thread_caller()"};
+    return table.request(node, std::move(asked), nullptr);
+  }
+  const auto outer = items_of(given.outer_callers, SIZE_MAX);
+  const auto others = items_of(given.blocked_callers, SIZE_MAX);
+  std::vector<std::uint64_t> callers{given.caller};
+  callers.insert(callers.end(), outer.begin(), outer.end());
+  const auto lenders = is_reentrant ? callers.size() : 0;
+  callers.insert(callers.end(), others.begin(), others.end());
+  const std::span all{callers};
+  const session::nested_locks::site site{given.caller, all.first(lenders), all.subspan(lenders)};
+  return table.request(node, std::move(asked), &site);
 }
 
 static_assert(PAXTOR_SHARED == shared);
@@ -144,9 +206,47 @@ extern "C" {
 int paxtor_join(const char* const* options, paxtor_handle* node) {
   return without_exceptions([&](handle_table& table) {
     required(node, "node") = 0;
-    *node = table.join(options);
+    *node = table.join(texts_of(options));
     return PAXTOR_OK;
   });
+}
+
+int paxtor_start_join(const char* const* options, paxtor_handle* node) {
+  return without_exceptions([&](handle_table& table) {
+    required(node, "node") = 0;
+    *node = table.start_join(texts_of(options));
+    return PAXTOR_OK;
+  });
+}
+
+int paxtor_lose_locks(paxtor_handle node) {
+  return without_exceptions([&](handle_table& table) {
+    table.lose_locks(node);
+    return PAXTOR_OK;
+  });
+}
+
+int paxtor_open_log(paxtor_handle* log) {
+  return without_exceptions([&](handle_table& table) {
+    required(log, "log") = 0;
+    *log = table.open_log();
+    return PAXTOR_OK;
+  });
+}
+
+int paxtor_read_log(paxtor_handle log, paxtor_log_line* line) {
+  return without_exceptions([&](handle_table& table) {
+    (void)size_given_in(required(line, "line"), first_log_line_size);
+    const auto read =
+      table.with<log_handle>(log, [](log_handle& target, table_guard&) { return target.read(); });
+    if (read)
+      write_struct(*read, *line, first_log_line_size);
+    return read ? PAXTOR_OK : PAXTOR_PENDING;
+  });
+}
+
+void paxtor_set_last_line_descriptor(int descriptor) {
+  actors::watchdog::last_line_descriptor = descriptor;
 }
 
 int paxtor_leave(paxtor_handle node) {
@@ -222,6 +322,46 @@ int paxtor_release(paxtor_handle number) {
     table.release(number);
     return PAXTOR_OK;
   });
+}
+
+int paxtor_start_release(paxtor_handle lock, paxtor_handle queue) {
+  return without_exceptions([&](handle_table& table) { return table.start_release(lock, queue); });
+}
+
+int paxtor_open_queue(paxtor_handle* queue) {
+  return without_exceptions([&](handle_table& table) {
+    required(queue, "queue") = 0;
+    *queue = table.open_queue();
+    return PAXTOR_OK;
+  });
+}
+
+int paxtor_notify(paxtor_handle number, paxtor_handle queue) {
+  return without_exceptions([&](handle_table& table) {
+    table.notify(number, queue);
+    return PAXTOR_OK;
+  });
+}
+
+int paxtor_read_queue(paxtor_handle queue, paxtor_handle* handles, uint32_t capacity,
+                      uint32_t* count) {
+  return without_exceptions([&](handle_table& table) {
+    required(count, "count") = 0;
+    const std::span into{&required(handles, "handles"), capacity};
+    *count = table.with<queue_handle>(queue, [&](queue_handle& target, table_guard&) {
+      return static_cast<std::uint32_t>(target.read(into));
+    });
+    return PAXTOR_OK;
+  });
+}
+
+uint64_t paxtor_thread_caller() {
+  // Far from the numbers that a program chooses itself.
+  static constinit std::atomic<std::uint64_t> latest{std::uint64_t{1} << 63U};
+  static constinit thread_local std::uint64_t own = 0;
+  if (own == 0)
+    own = ++latest;
+  return own;
 }
 
 int paxtor_observe(paxtor_handle node, const char* key, uint32_t flags, paxtor_handle* observer) {

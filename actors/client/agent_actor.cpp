@@ -287,6 +287,9 @@ void agent_actor::on_exit() {
   // Whoever keeps an answer of this actor keeps its memory, which must keep nothing else: neither
   // other actors nor the data directory's lock.
   node_.reset();
+  threads_.news.has_agent_ended = true;
+  tell_threads();
+  threads_ = {};
   savers_.clear();
   host_links_.reset();
   hub_ = host_ = voter_ = nullptr;
@@ -315,6 +318,7 @@ void agent_actor::flush(time_point now) {
   now_ = now;
   node_->flush(now, *this);
   wakes_.release();
+  tell_threads();
   flushing_ = false;
   arm(now);
 }
@@ -406,6 +410,8 @@ void agent_actor::take(const session::fence& what) {
     setup_.peers->numbers().agent.fences.add();
   }
   // First all of them, then a word about it.
+  threads_.news.is_lease_lost = true;
+  tell_threads();
   net::actor_set blocked;
   std::vector<std::string> cut_short;
   for (auto id : what.owners) {
@@ -418,6 +424,8 @@ void agent_actor::take(const session::fence& what) {
     if (auto key = setup_.lease->calls().on_killed(id.value))
       cut_short.push_back(std::move(*key));
   }
+  if (fenced_)
+    fail_nested_calls();
   if (!what.singletons.empty())
     send(host_, stop_singletons{what.singletons, what.reason,
                                 leaving ? stop_reason::leave : stop_reason::lease_lost});
@@ -430,6 +438,11 @@ void agent_actor::take(const session::fence& what) {
               {{"keys", first_lock_keys(cut_short)}, {"functions", cut_short.size()}});
   // That they end with their node's stay is what its program wants.
   const auto say = leaving && blocking == 0 ? &net::logger::info : &net::logger::warn;
+  if (threads_.port) {
+    (log_.*say)("the locks are lost: their holders must release them, or the process exits",
+                {{"locks", what.owners.size()}, {"why", what.reason}});
+    return;
+  }
   (log_.*say)(blocking == 0 ? "killing lock owners and singletons"
                             : "killing lock owners and singletons; blocking actors must exit by "
                               "themselves, or the watchdog ends the process",
@@ -592,14 +605,15 @@ void agent_actor::owner_down(time_point now, const caf::down_msg& what) {
               {{"key", shortened(*key)}});
   if (owners_.empty())
     net::sent_actors::set_has_owners(system(), false);
-  setup_.dog->keys().remove_locks(local_actor_id{id});
   if (setup_.holders)
     setup_.holders->remove(id);
   observers_.erase(id);
   node_->observers().stop(id);
   node_->followers().stop(now, id);
-  agent().owner_exited(now, local_actor_id{id},
-                       what.reason ? describe(what.reason) : std::string{});
+  for (const auto ended : nested_.leave(local_actor_id{id})) {
+    setup_.dog->keys().remove_locks(ended);
+    agent().owner_exited(now, ended, what.reason ? describe(what.reason) : std::string{});
+  }
 }
 
 } // namespace paxtor::actors

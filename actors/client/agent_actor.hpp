@@ -11,7 +11,10 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <unordered_map>
+#include <utility>
 #include <variant>
+#include <vector>
 
 #include <caf/actor.hpp>
 #include <caf/message_handler.hpp>
@@ -20,6 +23,7 @@
 #include <paxtor/detail/requests.hpp>
 
 #include "actors/client/call.hpp"
+#include "actors/client/thread_port.hpp"
 #include "actors/client/watchdog.hpp"
 #include "actors/common/join_progress.hpp"
 #include "actors/common/lease_view.hpp"
@@ -29,6 +33,7 @@
 #include "actors/durable/save_messages.hpp"
 #include "actors/singleton/host_links.hpp"
 #include "actors/singleton/name_table.hpp"
+#include "libpaxtor/session/client/nested_locks.hpp"
 #include "libpaxtor/session/node/node_core.hpp"
 #include "libpaxtor/session/wire/frame.hpp"
 #include "net/caf/runtime/inline_actor.hpp"
@@ -124,6 +129,20 @@ private:
     std::optional<time_point> granted{};
     /// The log has said that nobody can reach it.
     bool is_stranded = false;
+    /// Of a with_lock worker: the actor that has made the call, and the worker whose function has.
+    caf::actor_id caller = 0;
+    caf::actor_id enclosing = 0;
+  };
+
+  struct thread_side {
+    /// Null unless the node is that of the C interface.
+    std::shared_ptr<thread_port> port;
+    std::vector<thread_order> orders;
+    /// By request: its owner, and when it was made.
+    std::unordered_map<std::uint64_t, std::pair<local_actor_id, time_point>> requests;
+    /// By owner.
+    std::unordered_map<std::uint64_t, time_point> granted_at;
+    thread_news news;
   };
 
   // -- agent_actor.cpp -------------------------------------------------------------------------
@@ -171,8 +190,28 @@ private:
   [[nodiscard]] agent_counters counters() const;
   void count_lease();
 
+  // -- agent_threads.cpp -----------------------------------------------------------------------
+  void take_thread_orders(time_point now);
+  void carry_out(time_point now, thread_request& request);
+  void carry_out(time_point now, const thread_release& release);
+  /// False: the request is not a thread's.
+  [[nodiscard]] bool complete_for_thread(const session::granted& outcome);
+  [[nodiscard]] bool complete_for_thread(const session::failed& outcome);
+  void tell_threads();
+
+  // -- agent_nesting.cpp -----------------------------------------------------------------------
+  /// R25: prepares an actor's request, which a with_lock call may have made or may enclose.
+  [[nodiscard]] caf::error nest(const detail::call_body& call, registry::acquire& request);
+  /// The owner whose lock a save or a load needs. That may be an enclosing with_lock.
+  [[nodiscard]] local_actor_id holder_for(const detail::call_body& call,
+                                          local_actor_id asker) const;
+  /// F1: a function that waits for a nested call could not end before the lease does.
+  void fail_nested_calls();
+
   // -- agent_requests.cpp ----------------------------------------------------------------------
   [[nodiscard]] caf::message_handler requests();
+  [[nodiscard]] static std::optional<time_point>
+  deadline_at(time_point now, const std::optional<std::chrono::milliseconds>& after);
   caf::result<caf::message> on_call(time_point now, const detail::call_body& call);
   caf::result<caf::message> submit(time_point now, registry::command command,
                                    const detail::call_body& call, local_actor_id asker);
@@ -192,6 +231,9 @@ private:
   void complete(const session::failed& what);
   void complete(const session::granted& what);
   void complete(const session::located& what);
+  /// For the metrics and the watchdog's last line.
+  void note_grant(const session::granted& outcome, time_point asked_at);
+  void deliver_grant(time_point now, pending request, const session::granted& outcome);
   void complete(const session::replied& what);
   /// Answers, with what is known of a running singleton beside the log: by its host, how often it
   /// has failed; by this node, whether it can reach that host.
@@ -220,6 +262,9 @@ private:
   session::request_id next_kill_look_{};
   bool kill_look_is_due_ = false;
   std::map<caf::actor_id, owner> owners_;
+  /// The with_lock calls. Each worker is a caller of its own.
+  session::nested_locks nested_;
+  thread_side threads_;
   /// The observers and followers that wait for their next report or page.
   std::map<caf::actor_id, pending> observers_;
   std::vector<std::string> slow_starts_;

@@ -46,12 +46,6 @@ std::optional<duration> patience_for(const std::optional<std::chrono::millisecon
   return after->count() <= 0 ? at_once : std::min(*after, longest);
 }
 
-std::optional<time_point> deadline_at(time_point now,
-                                      const std::optional<std::chrono::milliseconds>& after) {
-  const auto patience = patience_for(after);
-  return patience ? std::optional{now + *patience} : std::nullopt;
-}
-
 caf::error invalid(std::string text) {
   return make_error(errc::invalid, std::move(text));
 }
@@ -80,6 +74,12 @@ void deliver_document(caf::response_promise& whom, caf::expected<document> answe
 
 } // namespace
 
+std::optional<time_point>
+agent_actor::deadline_at(time_point now, const std::optional<std::chrono::milliseconds>& after) {
+  const auto patience = patience_for(after);
+  return patience ? std::optional{now + *patience} : std::nullopt;
+}
+
 caf::message_handler agent_actor::requests() {
   return {
     [this](const detail::call& call) {
@@ -89,6 +89,11 @@ caf::message_handler agent_actor::requests() {
     [this](const cluster_request& request) {
       input turn{this};
       return on_call(turn.now, {content_of_request(request), cluster_request_patience});
+    },
+    [this](const attach_threads& threads) { threads_.port = threads.port; },
+    [this](thread_orders_atom) {
+      input turn{this};
+      take_thread_orders(turn.now);
     },
     [this](kill_look_atom) { look_for_kills(); },
     [this](withdraw_calls_atom) { withdraw_calls(); },
@@ -148,7 +153,7 @@ caf::result<caf::message> agent_actor::on_call(time_point now, const detail::cal
     if (known == owners_.end() || known->second.who != *holder)
       return make_error(errc::ownership_lost,
                         "the owner of this grant has ended, or is an actor of another node");
-    asker = local_actor_id{known->first};
+    asker = holder_for(call, local_actor_id{known->first});
   }
   if (call.erases) {
     const auto errand = spawn_erase_errand(caf::actor_cast<caf::actor>(ctrl()), setup_.names, log_,
@@ -198,10 +203,20 @@ caf::result<caf::message> agent_actor::submit(time_point now, registry::command 
     if (const auto* put = std::get_if<registry::put>(&command))
       note_terminated_claimants(*put);
   }
-  const auto* lock = std::get_if<registry::acquire>(&command);
+  auto* lock = std::get_if<registry::acquire>(&command);
   const auto sender = caf::actor_cast<caf::actor_addr>(current_sender());
   if (call.waiter && !setup_.lease->calls().on_call(sender, call.site))
     return withdrawn_by_stop();
+  if (lock != nullptr && (call.waiter || call.site.enclosing)) {
+    if (auto refusal = nest(call, *lock))
+      return refusal;
+    if (lock->keys.empty()) {
+      pending borrower{net::guest{current_sender()}, make_response_promise(), now, owning.value};
+      borrower.caller = call.waiter.id();
+      deliver_grant(now, std::move(borrower), {.id = {}, .actor = owning, .grant = {}, .keys = {}});
+      return caf::delegated<caf::message>{};
+    }
+  }
   if (lock != nullptr && lock->kind == ownership::strict && setup_.strict_wanted)
     setup_.strict_wanted();
   const auto deadline = deadline_at(now, call.deadline);
@@ -316,39 +331,52 @@ void agent_actor::take(const session::nothing_to_release& outcome) {
 }
 
 void agent_actor::complete(const session::failed& what) {
-  if (auto one = take_pending(what.id)) {
-    auto why = error_for(what);
+  auto why = error_for(what);
+  auto one = take_pending(what.id);
+  if (one || complete_for_thread(what))
     setup_.peers->numbers().agent.refused[static_cast<std::size_t>(code_of(why))].add();
+  if (one)
     one->promise.deliver(std::move(why));
-  }
 }
 
 void agent_actor::complete(const session::granted& what) {
   // I36: on_lease has armed the watchdog and published the lease.
-  auto one = take_pending(what.id);
-  if (!one)
+  if (complete_for_thread(what))
     return;
-  if (one->caller != 0
-      && !setup_.lease->calls().on_granted(now_, one->owner, what.keys.front().text())) {
-    one->promise.deliver(withdrawn_by_stop());
-    return;
-  }
+  if (auto one = take_pending(what.id))
+    deliver_grant(now_, std::move(*one), what);
+}
+
+void agent_actor::note_grant(const session::granted& outcome, time_point asked_at) {
   auto& count = setup_.peers->numbers().agent;
   count.grants.add();
-  count.wait.observe(now_ - one->since);
+  count.wait.observe(now_ - asked_at);
+  if (outcome.kind == ownership::bounded)
+    for (const auto& key : outcome.keys)
+      setup_.dog->keys().add_lock(outcome.actor, key);
+}
+
+void agent_actor::deliver_grant(time_point now, pending request, const session::granted& outcome) {
+  const auto known = owners_.find(request.owner);
+  const bool is_call = request.caller != 0;
+  // A worker that has ended is not nested any more.
+  const auto whole = is_call && known != owners_.end() ? nested_.on_granted(outcome) : outcome;
+  if (is_call && !setup_.lease->calls().on_granted(now, request.owner, whole.keys.front().text())) {
+    request.promise.deliver(withdrawn_by_stop());
+    return;
+  }
   caf::actor_addr owner;
-  if (const auto known = owners_.find(one->owner); known != owners_.end()) {
-    known->second.granted = known->second.granted.value_or(now_);
+  if (known != owners_.end()) {
+    known->second.granted = known->second.granted.value_or(now);
     owner = known->second.who;
     if (setup_.holders)
-      setup_.holders->add(what.actor.value);
-    if (what.kind == ownership::bounded)
-      for (const auto& key : what.keys)
-        setup_.dog->keys().add_lock(what.actor, key);
+      setup_.holders->add(outcome.actor.value);
+    if (!outcome.keys.empty())
+      note_grant(outcome, request.since);
   }
   net::answer_unless_killed(
-    std::move(one->promise), ctrl(),
-    caf::make_message(grant_for(what, std::move(owner), agent().session(), setup_.lease)));
+    std::move(request.promise), ctrl(),
+    caf::make_message(grant_for(whole, std::move(owner), agent().session(), setup_.lease)));
 }
 
 void agent_actor::complete(const session::located& what) {

@@ -60,7 +60,7 @@ struct call_body {
   /// If set, such an erase goes on although a message may run again. Before the reply, this hears
   /// why.
   std::function<void(const std::string&)> on_risk{};
-  /// Set together with `waiter`.
+  /// Set for a request for locks.
   actors::lock_call_site site{};
 };
 

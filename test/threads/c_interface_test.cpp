@@ -10,7 +10,7 @@
 #include <string_view>
 #include <utility>
 
-#include "test/threads/support.hpp"
+#include "test/threads/c_calls.hpp"
 
 namespace paxtor::thread_tests::c_interface {
 
@@ -19,79 +19,6 @@ static_assert(sizeof(paxtor_grant) == 24 && offsetof(paxtor_grant, token) == 8);
 static_assert(sizeof(paxtor_holder) == 552 && offsetof(paxtor_holder, note) == 288);
 static_assert(offsetof(paxtor_lock_options, caller) == 24);
 static_assert(PAXTOR_OWNERSHIP_LOST == 5 && PAXTOR_FORKED == 7 && PAXTOR_FAILED == 14);
-
-paxtor_lock_options defaults() {
-  paxtor_lock_options options{};
-  options.size = sizeof options;
-  return options;
-}
-
-paxtor_handle acquire(const node& member, const char* key,
-                      const paxtor_lock_options& options = defaults()) {
-  paxtor_handle lock = 0;
-  const int status = paxtor_acquire(member.native_handle(), key, patience_ms, &options, &lock);
-  INFO(std::string{paxtor_last_error()});
-  REQUIRE(status == PAXTOR_OK);
-  return lock;
-}
-
-paxtor_handle request(const node& member, const char* key) {
-  paxtor_handle lock = 0;
-  REQUIRE(paxtor_request(member.native_handle(), key, PAXTOR_FOREVER, nullptr, &lock) == PAXTOR_OK);
-  return lock;
-}
-
-/// Releases what it gets.
-int attempt(const node& member, const char* key, std::int64_t timeout_ms,
-            const paxtor_lock_options& options = defaults()) {
-  paxtor_handle lock = 77;
-  const int status = paxtor_acquire(member.native_handle(), key, timeout_ms, &options, &lock);
-  CHECK((status == PAXTOR_OK ? paxtor_release(lock) == PAXTOR_OK : lock == 0));
-  return status;
-}
-
-/// As `attempt` without a wait. A stalled machine may let that time out, so it asks again then.
-int try_once(const node& member, const char* key, const paxtor_lock_options& options = defaults()) {
-  int status = PAXTOR_TIMED_OUT;
-  for (int tries = 0; tries < 100 && status == PAXTOR_TIMED_OUT; ++tries)
-    status = attempt(member, key, 0, options);
-  return status;
-}
-
-paxtor_grant grant_of(paxtor_handle lock, std::uint32_t index = 0) {
-  paxtor_grant grant{sizeof(paxtor_grant), 0, 0, 0};
-  REQUIRE(paxtor_read_grant(lock, index, &grant) == PAXTOR_OK);
-  return grant;
-}
-
-int descriptor_of(paxtor_handle handle) {
-  int descriptor = -1;
-  REQUIRE(paxtor_descriptor(handle, &descriptor) == PAXTOR_OK);
-  return descriptor;
-}
-
-/// Takes reports until one satisfies `wanted`.
-template <class Predicate>
-paxtor_holder await_report(paxtor_handle observer, Predicate wanted) {
-  paxtor_holder holder{};
-  holder.size = sizeof holder;
-  do {
-    REQUIRE(paxtor_wait(observer, patience_ms) == PAXTOR_OK);
-    REQUIRE(paxtor_read_holder(observer, 0, &holder) == PAXTOR_OK);
-  } while (!wanted(holder));
-  return holder;
-}
-
-bool last_error_has(std::string_view part) {
-  return std::string_view{paxtor_last_error()}.find(part) != std::string_view::npos;
-}
-
-std::set<std::string> entries_of(const char* folder) {
-  std::set<std::string> names;
-  for (const auto& entry : std::filesystem::directory_iterator{folder})
-    names.insert(entry.path().string());
-  return names;
-}
 
 TEST_CASE("c: threads count under one lock, and its tokens grow") {
   const node member{alone()};
@@ -249,14 +176,18 @@ TEST_CASE("c: wrong arguments and stale handles get an error") {
   CHECK(attempt(member, std::string(5000, 'k').c_str(), 0) == PAXTOR_INVALID);
   CHECK(attempt(member, "k", -2) == PAXTOR_INVALID);
   const std::string long_note(257, 'n');
-  std::vector wrong(7, defaults());
-  wrong[0].size = sizeof(paxtor_lock_options) - 1;
+  std::vector wrong(9, defaults());
+  wrong[0].size = offsetof(paxtor_lock_options, outer_callers) - 1;
   wrong[1].size = 1U << 20U;
-  wrong[2].flags = 4;
+  wrong[2].flags = 8;
   wrong[3].holders = (std::uint64_t{1} << 32U) + 1;
   wrong[4].lock_delay_ms = -1;
   wrong[5].lock_delay_ms = 600'001;
   wrong[6].note = long_note.c_str();
+  wrong[7].flags = PAXTOR_REENTRANT;
+  // Nothing ends this list.
+  const std::vector<const char*> many_keys(64, "k");
+  wrong[8].more_keys = many_keys.data();
   for (const auto& options : wrong)
     CHECK(attempt(member, "k", patience_ms, options) == PAXTOR_INVALID);
   CHECK(paxtor_observe(joined, "\xff", 0, &result) == PAXTOR_INVALID);
@@ -451,7 +382,7 @@ TEST_CASE("c: without the cluster a holder is told in time, and a strict one kee
   CHECK(grant_of(strict).time_left_ms == INT64_MAX);
   CHECK(paxtor_wait(unseen, 0) == PAXTOR_OWNERSHIP_LOST);
   CHECK(await_report(observer, [](const auto& read) { return !read.current; }).count == 1);
-  CHECK(attempt(cluster.client, "other", 0) == PAXTOR_TIMED_OUT);
+  CHECK(attempt(cluster.client, "other", 0) == PAXTOR_UNREACHABLE);
   for (const auto handle : {strict, unseen, observer})
     paxtor_release(handle);
   for (const int descriptor : descriptors)

@@ -1,4 +1,5 @@
 #include <array>
+#include <condition_variable>
 #include <latch>
 #include <mutex>
 #include <shared_mutex>
@@ -37,6 +38,58 @@ TEST_CASE("mutex: threads share one, and scoped_lock takes two") {
   CHECK(first.token() != second.token());
 }
 
+TEST_CASE("mutex: it is recursive, so scoped_lock takes two that have a key in common") {
+  const node member{alone()};
+  mutex first{member, "a", {.more_keys = {"common"}}};
+  mutex second{member, "b", {.more_keys = {"common"}}};
+  {
+    const std::scoped_lock both{first, second};
+    const auto token = first.token();
+    first.lock();
+    CHECK(first.token() == token);
+    first.unlock();
+    CHECK(first.valid());
+    CHECK_FALSE(is_free(member, "a", 0ms));
+  }
+  CHECK(is_free(member, "common", patience));
+}
+
+TEST_CASE("mutex: a thread that has ended leaves its lock to no later thread") {
+  const node member{alone()};
+  mutex door{member, "k"};
+  const auto lock = on_other_thread([&] {
+    door.lock();
+    return door.native_handle();
+  });
+  CHECK_FALSE(on_other_thread([&] { return door.try_lock(); }));
+  paxtor_release(lock);
+}
+
+TEST_CASE("mutex: a condition variable may wait with its stop token") {
+  const node member{alone()};
+  mutex door{member, "k"};
+  std::condition_variable_any changed;
+  std::unique_lock guard{door};
+  CHECK_FALSE(changed.wait_for(guard, door.get_stop_token(), patience, [] { return false; }));
+  CHECK(door.valid());
+}
+
+TEST_CASE("mutex: try_lock_until waits until the time of its own clock") {
+  struct slow_clock {
+    using duration = std::chrono::nanoseconds;
+    static auto now() {
+      return std::chrono::time_point<slow_clock, duration>{
+        std::chrono::steady_clock::now().time_since_epoch() / 3};
+    }
+  };
+  const node member{alone()};
+  mutex door{member, "k"};
+  const std::scoped_lock guard{door};
+  const auto deadline = slow_clock::now() + 100ms;
+  CHECK_FALSE(on_other_thread([&] { return door.try_lock_until(deadline); }));
+  CHECK(slow_clock::now() >= deadline);
+}
+
 TEST_CASE("mutex: timeouts pass, and the longest ones do not overflow") {
   const node member{alone()};
   mutex door{member, "k"};
@@ -70,28 +123,25 @@ TEST_CASE("mutex: readers and a semaphore's holders each have their own lock") {
   const std::scoped_lock first{pool};
   const auto token = pool.token();
   {
-    CHECK(thrown_by([&] { pool.lock(); }) == PAXTOR_DEADLOCK);
-    std::unique_lock second{pool, std::try_to_lock};
-    // A stalled machine may let a try time out.
-    for (int tries = 0; tries < 100 && !second.owns_lock(); ++tries)
-      (void)second.try_lock();
-    CHECK(pool.token() > token);
-    CHECK_FALSE(pool.try_lock());
+    const std::unique_lock again{pool, std::try_to_lock};
+    CHECK(pool.token() == token);
+    CHECK(on_other_thread([&] { return std::unique_lock{pool, patience}.owns_lock(); }));
   }
   CHECK(pool.token() == token);
   CHECK_FALSE(is_free(member, "drain", 0ms));
   mutex number{member, "\"pool\"", {.json_keys = true}};
-  CHECK_FALSE(number.try_lock());
+  CHECK_FALSE(on_other_thread([&] { return number.try_lock(); }));
 }
 
 TEST_CASE("mutex: misuse throws, and leaves the lock with its holder") {
   const node member{alone()};
   mutex door{member, "k"};
-  mutex same_key{member, "k"};
   CHECK(thrown_by([&] { door.unlock(); }) == PAXTOR_INVALID);
   const std::scoped_lock guard{door};
-  CHECK(thrown_by([&] { door.lock(); }) == PAXTOR_DEADLOCK);
-  CHECK(thrown_by([&] { same_key.lock(); }) == PAXTOR_DEADLOCK);
+  mutex table{member, "table"};
+  const std::shared_lock reading{table};
+  CHECK(thrown_by([&] { table.lock(); }) == PAXTOR_DEADLOCK);
+  CHECK_FALSE(table.try_lock());
   std::jthread{[&] {
     CHECK_FALSE(door.valid());
     CHECK(thrown_by([&] { door.unlock(); }) == PAXTOR_INVALID);

@@ -75,8 +75,8 @@ public:
   /// (nothing for void: `.then([] { ... })`). The lock is released when fn is done. fn may block:
   /// each call has a thread from the start, also while it waits for the lock. fn must not touch the
   /// state of `self`. What fn starts, actors or threads, does not end with the lock: wait for it in
-  /// fn. Locks of `self`, or of an enclosing with_lock, do not count here: whoever asks for such a
-  /// key again waits for ever, and hears of no deadlock. Take all keys in one call.
+  /// fn. A call inside fn gets the keys of the enclosing calls again, one call at a time. A key
+  /// that `self` holds is a deadlock.
   /// An orderly stop of the node lets fn finish within its grace period, and fails waiting calls.
   /// ERRORS: as lock, and caf::exit_reason::unhandled_exception if fn throws (CAF 1.x:
   /// caf::sec::runtime_error).

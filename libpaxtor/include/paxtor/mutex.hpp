@@ -16,11 +16,10 @@
 #include <stdexcept>
 #include <stop_token>
 #include <string>
+#include <system_error>
+#include <thread>
 #include <utility>
 #include <vector>
-
-#include <pthread.h>
-#include <unistd.h>
 
 #include <paxtor/paxtor.h>
 
@@ -116,7 +115,8 @@ struct mutex_options {
 };
 
 /// A lock of the whole cluster, with the interface of `std::shared_timed_mutex`. Threads may share
-/// one object, or have one each for the same key. A lock belongs to the thread that took it.
+/// one object, or have one each for the same key. A lock belongs to the thread that took it. That
+/// thread may lock the key again, through any mutex of this node, and unlocks as often.
 ///
 /// If the node loses the cluster, the holder must unlock before the lease ends, or the process
 /// exits with status 70. So long work checks `valid` or the stop token.
@@ -129,7 +129,7 @@ public:
   /// A lock that is still held stays held, because its thread may still rely on it.
   ~mutex() = default;
 
-  /// ERRORS: PAXTOR_DEADLOCK if this thread holds the key already, through any mutex of this node.
+  /// ERRORS: PAXTOR_DEADLOCK if the wait could never end, as when a reader asks to write.
   void lock() { detail::throw_unless_ok(acquire(options_.holders, PAXTOR_FOREVER)); }
   /// False: a stop was requested, and nothing is held.
   [[nodiscard]] bool lock(const std::stop_token& cancel) {
@@ -138,11 +138,11 @@ public:
   }
   [[nodiscard]] bool try_lock() { return is_acquired(acquire(options_.holders, 0)); }
   [[nodiscard]] bool try_lock_for(detail::c_timeout timeout) {
-    return is_acquired(acquire(options_.holders, detail::rounded_up(timeout)));
+    return acquire_for(options_.holders, timeout);
   }
   template <class Clock, class Duration>
   [[nodiscard]] bool try_lock_until(const std::chrono::time_point<Clock, Duration>& deadline) {
-    return try_lock_for(time_until(deadline));
+    return acquire_until<Clock>(options_.holders, deadline.time_since_epoch());
   }
 
   /// Does nothing in a child of `fork`. ERRORS: PAXTOR_INVALID unless this thread has locked it.
@@ -154,23 +154,26 @@ public:
       const std::lock_guard guard{holdings_mutex_};
       mine.splice(mine.end(), holdings_, own_holding());
     }
-    // First, so that no token says "held" while the next holder runs.
-    mine.front().stop.request_stop();
+    // No token may say "held" while the next holder runs. But a stop callback may need a mutex that
+    // our caller has, as in `std::condition_variable_any`. So the watcher runs the callbacks.
+    if (mine.front().watched != 0) {
+      paxtor_release(mine.front().watched);
+      while (!mine.front().stop.stop_requested())
+        std::this_thread::yield();
+    }
     paxtor_release(mine.front().lock);
-    if (mine.front().watcher)
-      ::pthread_join(*mine.front().watcher, nullptr);
   }
 
   /// The same for a reader.
   void lock_shared() { detail::throw_unless_ok(acquire(PAXTOR_SHARED, PAXTOR_FOREVER)); }
   [[nodiscard]] bool try_lock_shared() { return is_acquired(acquire(PAXTOR_SHARED, 0)); }
   [[nodiscard]] bool try_lock_shared_for(detail::c_timeout timeout) {
-    return is_acquired(acquire(PAXTOR_SHARED, detail::rounded_up(timeout)));
+    return acquire_for(PAXTOR_SHARED, timeout);
   }
   template <class Clock, class Duration>
   [[nodiscard]] bool
   try_lock_shared_until(const std::chrono::time_point<Clock, Duration>& deadline) {
-    return try_lock_shared_for(time_until(deadline));
+    return acquire_until<Clock>(PAXTOR_SHARED, deadline.time_since_epoch());
   }
   void unlock_shared() { unlock(); }
 
@@ -192,13 +195,13 @@ public:
   }
 
   /// Its stop is requested when this thread's lock is lost or unlocked. Any thread may use the
-  /// token. The first call for a lock starts a thread, which runs the stop callbacks at a loss.
+  /// token. The first call for a lock starts a thread, which runs the stop callbacks.
   [[nodiscard]] std::stop_token get_stop_token() {
     refuse_if_forked();
     const std::lock_guard guard{holdings_mutex_};
     auto& mine = *own_holding();
-    if (!mine.watcher)
-      mine.watcher = start_watcher(mine);
+    if (mine.watched == 0)
+      start_watcher(mine);
     return mine.stop.get_token();
   }
 
@@ -215,40 +218,46 @@ private:
     std::uint64_t thread = 0;
     paxtor_handle lock = 0;
     std::stop_source stop{};
-    /// No `std::thread`, whose destructor would abort a child of `fork`.
-    std::optional<pthread_t> watcher{};
+    /// The queue that the watcher waits for. The loss fills it, and `unlock` releases it.
+    paxtor_handle watched = 0;
   };
 
-  /// Unlike a `pthread_t`, it does not pass to the next thread when one ends.
-  static std::uint64_t this_thread() { return static_cast<std::uint64_t>(::gettid()); }
+  /// The cluster measures a timeout with a clock of its own, and `Clock` may be slower or set back.
+  template <class Clock>
+  bool acquire_until(std::uint32_t holders, detail::c_timeout deadline) {
+    const auto left = [&] { return deadline - detail::c_timeout{Clock::now().time_since_epoch()}; };
+    do {
+      if (is_acquired(acquire(holders, detail::rounded_up(left()))))
+        return true;
+    } while (left().count() > 0);
+    return false;
+  }
 
-  template <class Clock, class Duration>
-  static detail::c_timeout time_until(const std::chrono::time_point<Clock, Duration>& deadline) {
-    return detail::c_timeout{deadline.time_since_epoch()}
-           - detail::c_timeout{Clock::now().time_since_epoch()};
+  bool acquire_for(std::uint32_t holders, detail::c_timeout timeout) {
+    using clock = std::chrono::steady_clock;
+    return acquire_until<clock>(holders, timeout + clock::now().time_since_epoch());
   }
 
   static bool is_acquired(int status) {
-    if (status == PAXTOR_BUSY || status == PAXTOR_TIMED_OUT)
+    if (status == PAXTOR_BUSY || status == PAXTOR_TIMED_OUT || status == PAXTOR_UNREACHABLE)
       return false;
     detail::throw_unless_ok(status);
     return true;
   }
 
-  static pthread_t start_watcher(const holding& watched) {
-    const auto watch = [](void* copy) -> void* {
-      auto* lost = static_cast<holding*>(copy);
-      paxtor_wait_lost(lost->lock, PAXTOR_FOREVER);
-      lost->stop.request_stop();
-      delete lost;
-      return nullptr;
-    };
-    auto* copy = new holding{watched};
-    pthread_t watcher{};
-    if (::pthread_create(&watcher, nullptr, watch, copy) == 0)
-      return watcher;
-    delete copy;
-    throw lock_error{PAXTOR_CANNOT_OPEN, "cannot start a thread: raise the process limit"};
+  static void start_watcher(holding& mine) {
+    detail::scoped_handle queue;
+    detail::throw_unless_ok(paxtor_open_queue(&queue.value));
+    detail::throw_unless_ok(paxtor_notify(mine.lock, queue.value));
+    try {
+      std::thread{[watched = queue.value, stop = mine.stop]() mutable {
+        paxtor_wait(watched, PAXTOR_FOREVER);
+        stop.request_stop();
+      }}.detach();
+    } catch (const std::system_error&) {
+      throw lock_error{PAXTOR_CANNOT_OPEN, "cannot start a thread: raise the process limit"};
+    }
+    mine.watched = std::exchange(queue.value, 0);
   }
 
   /// A child must ask this before it takes `holdings_mutex_`, which a lost thread may have had.
@@ -260,7 +269,7 @@ private:
   }
 
   [[nodiscard]] std::list<holding>::iterator find_own_holding() const {
-    const auto thread = this_thread();
+    const auto thread = paxtor_thread_caller();
     auto next = holdings_.begin();
     while (next != holdings_.end() && next->thread != thread)
       ++next;
@@ -281,11 +290,11 @@ private:
     const auto more_keys = detail::c_texts(options_.more_keys);
     paxtor_lock_options options{};
     options.size = sizeof options;
-    options.flags =
-      (options_.strict ? PAXTOR_STRICT : 0U) | (options_.json_keys ? PAXTOR_JSON_KEYS : 0U);
+    options.flags = PAXTOR_REENTRANT | (options_.strict ? PAXTOR_STRICT : 0U)
+                    | (options_.json_keys ? PAXTOR_JSON_KEYS : 0U);
     options.holders = holders;
     options.lock_delay_ms = options_.lock_delay.count();
-    options.caller = this_thread();
+    options.caller = paxtor_thread_caller();
     options.note = detail::c_text(options_.note);
     options.more_keys = more_keys.data();
     detail::scoped_handle request;
@@ -311,7 +320,7 @@ private:
   std::string key_;
   mutex_options options_;
   mutable std::mutex holdings_mutex_;
-  /// The newest first. A semaphore or a reader can have several, also of one thread.
+  /// The newest first. A thread has one for each time that it has locked.
   mutable std::list<holding> holdings_;
 };
 

@@ -23,19 +23,19 @@ extern "C" {
 
 /* NOLINTBEGIN(modernize-use-using, modernize-redundant-void-arg) */
 
-/** A node, a lock or an observer. It is never 0 and never reused, so a stale one gets an error. */
+/** A node, lock, observer or queue. It is never 0 and never reused: a stale one gets an error. */
 typedef uint64_t paxtor_handle;
 
-/** Every function but `paxtor_last_error` returns one of these. */
+/** Every function that returns an `int` returns one of these. */
 enum {
   PAXTOR_OK = 0,
-  /** No error: the request still waits, or the observer has no new report. */
+  /** No error: the request still waits, there is no news, or the release is on its way. */
   PAXTOR_PENDING = 1,
   /** The timeout was 0, and somebody else holds or waits for a key. */
   PAXTOR_BUSY = 2,
-  /** The timeout has passed. Nothing is held. */
+  /** The keys were taken until the timeout, and nothing is held. Or `paxtor_join` has timed out. */
   PAXTOR_TIMED_OUT = 3,
-  /** Its own `caller` holds one of the keys, so the request could wait for itself. */
+  /** The request would wait for a lock of its own `caller`, directly or through other waiters. */
   PAXTOR_DEADLOCK = 4,
   /** The node is losing its lease. Stop the work, and release the lock at once. */
   PAXTOR_OWNERSHIP_LOST = 5,
@@ -56,7 +56,9 @@ enum {
   /** The node's certificate does not allow the call. */
   PAXTOR_FORBIDDEN = 13,
   /** Any other error, such as a lack of memory. */
-  PAXTOR_FAILED = 14
+  PAXTOR_FAILED = 14,
+  /** The cluster has not answered in time. Nothing is held. */
+  PAXTOR_UNREACHABLE = 15
 };
 
 /** Timeouts are milliseconds. This one never passes, and other negative ones are invalid. */
@@ -66,6 +68,9 @@ enum {
 #define PAXTOR_STRICT 1U
 /** Flag: each key is JSON, such as `42` or `["invoice",7]`. Without it, a key is a string. */
 #define PAXTOR_JSON_KEYS 2U
+/** Flag: the request gets a key that its `caller` holds again, with the same token and slot. The
+ * key is free when the last of these locks is released. */
+#define PAXTOR_REENTRANT 4U
 
 /** For `holders`: a reader, which shares the key with all other readers. */
 #define PAXTOR_SHARED 4096U
@@ -74,19 +79,23 @@ enum {
 typedef struct paxtor_lock_options {
   /** `sizeof(paxtor_lock_options)` */
   uint32_t size;
-  /** PAXTOR_STRICT and PAXTOR_JSON_KEYS. */
+  /** PAXTOR_STRICT, PAXTOR_JSON_KEYS and PAXTOR_REENTRANT. */
   uint32_t flags;
   /** How many may hold each key at once: N for a semaphore, or PAXTOR_SHARED. 0 means 1. */
   uint64_t holders;
   /** If the holder's process dies or loses the cluster, nobody takes its place for this long. */
   int64_t lock_delay_ms;
-  /** A number for the thread or task that asks, or 0. A request gets PAXTOR_DEADLOCK if a lock of
-   * this node with the same number holds one of its keys, unless its timeout is 0. */
+  /** `paxtor_thread_caller()`, a number of your own for a task, or 0. The caller's other locks are
+   * taken to stay held while this request waits, so the cluster can see a deadlock between them. */
   uint64_t caller;
   /** At most 256 bytes of UTF-8, which observers and `paxtor why` show. */
   const char* note;
-  /** Further keys, ended by NULL. The request gets all keys at once, or none. */
+  /** Up to 63 further keys, ended by NULL. The request gets all keys at once, or none. */
   const char* const* more_keys;
+  /** For runtimes with tasks; each list is NULL, or ends with 0. The locks of the outer callers
+   * count as those of `caller`. So do those of the blocked ones, but they are never reentered. */
+  const uint64_t* outer_callers;
+  const uint64_t* blocked_callers;
 } paxtor_lock_options;
 
 /** Set `size` before `paxtor_read_grant` fills the rest. */
@@ -117,10 +126,26 @@ typedef struct paxtor_holder {
   char note[264];
 } paxtor_holder;
 
+/** Set `size` before `paxtor_read_log` fills the rest. */
+typedef struct paxtor_log_line {
+  /** `sizeof(paxtor_log_line)` */
+  uint32_t size;
+  /** 0 to 4: trace, debug, info, warn, error. */
+  uint32_t level;
+  /** UTF-8 without a line end. It ends with a zero byte. */
+  char text[4088];
+} paxtor_log_line;
+
 /** Starts a node in this process, and waits until it has joined the cluster. `options` is NULL, or
  * an array of texts such as "ttl=5s" or "alone" that NULL ends. Variables such as PAXTOR_VOTERS set
  * the other options. Returns PAXTOR_FORKED if the parent had a node when it forked this process. */
 int paxtor_join(const char* const* options, paxtor_handle* node);
+
+/** As `paxtor_join`, but returns at once, and the node tries until it has joined or is refused.
+ * `paxtor_wait` and `paxtor_check` return PAXTOR_PENDING for it during the first `join_timeout`, then
+ * PAXTOR_UNREACHABLE, and PAXTOR_OK once it has joined. Earlier requests get PAXTOR_UNREACHABLE.
+ * Call `paxtor_leave` whatever the outcome. */
+int paxtor_start_join(const char* const* options, paxtor_handle* node);
 
 /** Ends the node's waiting requests and its observers with PAXTOR_NOT_JOINED, and leaves the
  * cluster. Held locks stay valid: the node then leaves in the `paxtor_release` of the last one. */
@@ -155,9 +180,28 @@ int paxtor_descriptor(paxtor_handle handle, int* descriptor);
  * 0 for `key`, and 1 for the first of `more_keys`. */
 int paxtor_read_grant(paxtor_handle lock, uint32_t index, paxtor_grant* grant);
 
-/** Releases a lock, withdraws a request, or ends an observer. It does not wait for the cluster.
- * Calls that wait for this handle on other threads return PAXTOR_INVALID. */
+/** Releases a lock, withdraws a request, or ends an observer or a queue. When the release of a lock
+ * returns, others find its keys free. If the cluster is silent, it returns within a second, and the
+ * node delivers it later. Calls that wait for this handle elsewhere return PAXTOR_INVALID. */
 int paxtor_release(paxtor_handle handle);
+
+/** Releases a lock or a request without waiting. PAXTOR_PENDING: `queue`, unless it is 0, gets the
+ * handle's number when `paxtor_release` would return. It gets no other news of the handle. */
+int paxtor_start_release(paxtor_handle lock, paxtor_handle queue);
+
+/** Opens a queue, through which one descriptor serves any number of handles. `paxtor_wait` and
+ * `paxtor_descriptor` tell when it is not empty. It belongs to no node. */
+int paxtor_open_queue(paxtor_handle* queue);
+
+/** Puts the handle's number into the queue once, as soon as its descriptor would be readable. */
+int paxtor_notify(paxtor_handle handle, paxtor_handle queue);
+
+/** Takes up to `capacity` numbers from the queue, the oldest first. It does not wait. */
+int paxtor_read_queue(paxtor_handle queue, paxtor_handle* handles, uint32_t capacity,
+                      uint32_t* count);
+
+/** This thread's number for `paxtor_lock_options::caller`. No other thread ever gets it. */
+uint64_t paxtor_thread_caller(void);
 
 /** Observes the holders of `key`. `paxtor_wait` takes a report: one now, and one after each change.
  * Reports may skip a holder, but never go back. `flags` is 0 or PAXTOR_JSON_KEYS. */
@@ -165,6 +209,21 @@ int paxtor_observe(paxtor_handle node, const char* key, uint32_t flags, paxtor_h
 
 /** Reads holder `index`, the oldest first, of the report that `paxtor_wait` took last. */
 int paxtor_read_holder(paxtor_handle observer, uint32_t index, paxtor_holder* holder);
+
+/** From now on, the log of this process goes to this handle and not to stderr, unless `log_format`
+ * is json. Wait for it as for a queue. `paxtor_release` ends that. */
+int paxtor_open_log(paxtor_handle* log);
+
+/** Takes the oldest line. PAXTOR_PENDING: there is none. */
+int paxtor_read_log(paxtor_handle log, paxtor_log_line* line);
+
+/** Before it exits with status 70 for a lost lock, the process writes why to this descriptor. That
+ * is 2 at first. Keep it open. */
+void paxtor_set_last_line_descriptor(int descriptor);
+
+/** For tests: the node's locks are lost at once, except strict ones, and their keys are free. The
+ * process is not ended. Returns PAXTOR_INVALID unless the node has the option `alone`. */
+int paxtor_lose_locks(paxtor_handle node);
 
 /** Says for people why this thread's latest failed call failed. The text is never NULL, and stays
  * until another call fails on this thread. */
