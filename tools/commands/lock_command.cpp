@@ -178,15 +178,41 @@ std::string enclosing_keys() {
   return join_text(parts, "\n");
 }
 
-/// A lock within the command of a lock on the same key waits until that command ends: for ever.
-void warn_of_own_parent(const std::vector<key>& wanted, bool exclusive) {
-  for (const auto& text : split(enclosing_keys(), '\n')) {
-    if (std::any_of(wanted.begin(), wanted.end(),
-                    [&](const key& one) { return id_of_key(one.text()) == id_of_key(text); }))
-      complain("an enclosing 'paxtor lock' already holds " + text
-                 + ": if both use the same cluster, this "
-                 + (exclusive ? "is a deadlock" : "can be a deadlock"),
-               0);
+/// Names a holder in PAXTOR_OUTER_HOLDERS. A key alone would not tell whose cluster it is in, nor
+/// whether a process has merely inherited the variables from a command that has ended.
+std::string holder_line(std::uint64_t token, const std::string& node) {
+  return std::to_string(token) + " " + node;
+}
+
+std::string enclosing_holders() {
+  const char* value = std::getenv("PAXTOR_OUTER_HOLDERS");
+  return value != nullptr ? value : "";
+}
+
+/// A lock within the command of a lock on the same key waits until that command ends: for ever. It
+/// cannot share the outer lock, because the command may start several such locks side by side.
+/// THROWS: failure.
+void refuse_own_parent(client& node, const std::vector<key>& wanted, std::uint32_t holders) {
+  const auto outer_keys = split(enclosing_keys(), '\n');
+  const auto outer_holders = split(enclosing_holders(), '\n');
+  for (const auto& one : wanted) {
+    if (std::ranges::count(outer_keys, id_of_key(one.text()), id_of_key) == 0)
+      continue;
+    const auto report =
+      await<lock_report>(node.system(), std::chrono::seconds{30}, [&](auto* self) {
+        return node.api().why(self, one, {.deadline = std::chrono::seconds{10}});
+      });
+    std::uint32_t enclosing = 0;
+    auto room = holders;
+    for (const auto& holder : report ? report->holders() : std::vector<lock_holder>{})
+      if (std::ranges::count(outer_holders, holder_line(holder.token, holder.node)) != 0) {
+        ++enclosing;
+        room = std::min(room, holder.max_holders);
+      }
+    if (enclosing >= room)
+      throw failure{"lock: an enclosing 'paxtor lock' holds " + one.text()
+                      + " until this command ends, so it would wait forever: remove one of the two",
+                    exit_failure};
   }
 }
 
@@ -285,14 +311,14 @@ int run_lock(const lock_args& args, const command_line& line) {
     variables.push_back(job_options::sample_variable());
   if (const auto why = why_too_long(line.tail, variables); !why.empty())
     return complain("lock: " + why, exit_usage);
-  if (const auto outer = enclosing_keys(); !outer.empty()) {
-    variables.push_back("PAXTOR_OUTER_KEYS=" + outer);
-    // It only serves a warning, so it never keeps the command from running.
+  // These only serve nested locks, so they never keep the command from running.
+  const auto add_if_it_fits = [&](std::string variable) {
+    variables.push_back(std::move(variable));
     if (!why_too_long(line.tail, variables).empty())
       variables.pop_back();
-  }
-  if (!options.try_once && options.deadline != std::chrono::milliseconds{0})
-    warn_of_own_parent(wanted, options.holders == 1);
+  };
+  if (const auto outer = enclosing_keys(); !outer.empty())
+    add_if_it_fits("PAXTOR_OUTER_KEYS=" + outer);
   check_may_start_enough();
   signals incoming{true};
   // Before any thread is there: see guard.hpp.
@@ -311,6 +337,10 @@ int run_lock(const lock_args& args, const command_line& line) {
   }
   child.spare(
     [api = node->api()] { return static_cast<pid_t>(api.status().guardian_pid.value_or(-1)); });
+  if (!options.try_once && options.deadline != std::chrono::milliseconds{0}) {
+    impatience quit{incoming};
+    refuse_own_parent(*node, wanted, options.holders);
+  }
   auto shared = std::make_shared<holding>();
   auto answer = shared->answer.get_future();
   lock_owner actor{*node, shared, wanted, options};
@@ -327,6 +357,8 @@ int run_lock(const lock_args& args, const command_line& line) {
     variables.front() = "PAXTOR_TOKEN=" + std::to_string(held->token());
     if (has_slot)
       std::ranges::replace(variables, slot_variable(wanted), slot_variable(wanted, &*held));
+    add_if_it_fits("PAXTOR_OUTER_HOLDERS=" + holder_line(held->token(), node->api().node_name())
+                   + "\n" + enclosing_holders());
     job_state job{args.job, *node, incoming, *held, wanted};
     if (auto not_run = job.begin(variables))
       end = std::move(*not_run);
@@ -447,8 +479,8 @@ COMMAND gets PAXTOR_KEY (JSON, one line per key) and PAXTOR_TOKEN, the fencing t
 every owner, so store it with your writes and reject smaller ones. The lock is released when
 every process that COMMAND started has exited, including background processes. If this node
 loses its lease, they are all killed before another owner can get the lock (status 76). A
-'paxtor lock' inside COMMAND is a separate owner, and deadlocks between the two are not
-detected: lock all keys in one call, or give the inner one a --timeout.
+'paxtor lock' inside COMMAND is a separate owner. It is refused for a key that it could never get,
+but other deadlocks are not detected: lock all keys in one call, or give it a --timeout.
 
 The cluster keeps the last 64 marks and the state file, under the first KEY. A mark also counts
 for the same keys in another order.

@@ -100,13 +100,24 @@ TEST_CASE("nested lock: a program that is merely named like a guard or guardian 
   }
 }
 
-TEST_CASE("nested lock: asking for a key that any enclosing lock holds warns") {
+TEST_CASE("nested lock: asking for a key that any enclosing lock holds is refused") {
   three_nodes nodes;
-  const words innermost{"k", "--timeout", "1ms", "--", "true"};
+  const words innermost{"k", "--", "true"};
   const auto result =
     nodes.run("lock", around(nodes, around(nodes, around(nodes, innermost, "m"), "l"), "k"));
-  CHECK(result.status == 75);
-  CHECK(contains(result.err, "already holds \"k\""));
+  CHECK(result.status == 1);
+  CHECK(contains(result.err, "an enclosing 'paxtor lock' holds \"k\""));
+  const auto inside_reader = [&](const words& inner) {
+    return nodes.run("lock", words{"--shared"} + around(nodes, inner, "k")).status;
+  };
+  CHECK(inside_reader({"k", "--shared", "--", "true"}) == 0);
+  CHECK(inside_reader({"k", "--", "true"}) == 1);
+  CHECK(inside_reader({"k", "--try", "--", "true"}) == 77);
+  // The variables alone prove nothing: that command may have ended, or use another cluster.
+  const words inherited{
+    "other", "--", "env", "PAXTOR_KEY=\"k\"", PAXTOR_PROGRAM, "lock", "--voters", nodes.voters(),
+    "k",     "--", "true"};
+  CHECK(nodes.run("lock", inherited).status == 0);
   const auto distinct = nodes.run(
     "lock", around(nodes, around(nodes, {"m", "--", "printenv", "PAXTOR_OUTER_KEYS"}, "l"), "k"));
   CHECK(distinct.out == "\"k\"\n\"l\"\n");
