@@ -33,9 +33,7 @@ if(NOT PAXTOR_SANITIZE AND NOT PAXTOR_FUZZ)
   file(RELATIVE_PATH paxtor_pc_to_datadir "${paxtor_pc_dir}" "${CMAKE_INSTALL_FULL_DATADIR}")
   configure_file(cmake/paxtor-c.pc.in paxtor-c.pc @ONLY)
   install(FILES "${PROJECT_BINARY_DIR}/paxtor-c.pc" DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig" COMPONENT library)
-  # No Python looks here: pip installs it from this folder.
-  install(DIRECTORY libpaxtor/python DESTINATION "${CMAKE_INSTALL_DATADIR}/paxtor" COMPONENT program
-          PATTERN __pycache__ EXCLUDE PATTERN README.md EXCLUDE)
+  include(PaxtorPython)
 endif()
 
 # vcpkg finds CAF by itself, and allows no absolute path in a package.

@@ -27,9 +27,6 @@ install(FILES paxtor@.service paxtor-archive.service DESTINATION lib/systemd/sys
 install(FILES sysusers.conf RENAME paxtor.conf DESTINATION lib/sysusers.d COMPONENT program)
 # Below /etc wherever the rest goes, so only packages have it.
 install(FILES paxtor.json DESTINATION /etc/paxtor COMPONENT settings EXCLUDE_FROM_ALL)
-# Debian's Python looks here, so only packages have it.
-install(DIRECTORY "${PROJECT_SOURCE_DIR}/libpaxtor/python/paxtor" DESTINATION lib/python3/dist-packages
-        COMPONENT settings EXCLUDE_FROM_ALL PATTERN __pycache__ EXCLUDE)
 # Debian wants both in each package, under these names.
 set(components program library)
 set(packages paxtor libpaxtor-dev)

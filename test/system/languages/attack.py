@@ -20,39 +20,36 @@ from harness import ROOT, Child, Voter, eventually, run, skip_without, use_build
 # With a namespace for the processes too, all end with the first one.
 UNSHARE = ["unshare", "--map-root-user", "--net", "--pid", "--kill-child", "--mount-proc"]
 VOTER = "10.77.0.1"
+# Its lock is nested and entered twice, and a child process does the work.
 PYTHON = """
-import os, paxtor
-history = os.open("history", os.O_WRONLY | os.O_APPEND)
+import contextlib, os, subprocess, paxtor
+work = 'while echo "$0 python" >> history && [ -e hold.python ]; do sleep 0.01; done'
 cluster = paxtor.join()
 while True:
-    with cluster.lock("prize") as held:
-        step = 0
-        while held.valid and ((step := step + 1) <= 3 or os.path.exists("hold.python")):
-            os.write(history, f"{held.token} python\\n".encode())
-            held.wait_lost(0.01)
+    with contextlib.suppress(paxtor.OwnershipLost, paxtor.Unreachable), cluster.lock("outer"), cluster.lock("prize"):
+        with cluster.lock("prize", "inner") as held:
+            child = subprocess.Popen(["sh", "-c", work, str(held.token)])
+            while child.poll() is None and not held.wait_lost(0.01):
+                pass
 """
 SHELL = 'while echo "$PAXTOR_TOKEN shell" >> history && [ -e hold.shell ]; do sleep 0.01; done'
 
 
-def overlaps(history, frozen=()):
-    """Returns the lines that were written after a later holder's, or with another holder's token.
-
-    The promise excludes a process that thaws after its lease. `frozen` has the tokens of those.
-    """
+def overlaps(history):
+    """Returns the lines that were written after a later holder's, or with another holder's token."""
     found, newest = [], (0, "")
     for token, name in history:
         if token > newest[0]:
             newest = (token, name)
-        elif (token, name) != newest and not (token < newest[0] and token in frozen):
+        elif (token, name) != newest:
             found.append(f"{name} wrote with {token} after {newest[1]} with {newest[0]}")
     return found
 
 
 def check_the_checker():
     assert not overlaps([(1, "c"), (1, "c"), (2, "actor")])
-    assert overlaps([(1, "c"), (2, "actor"), (1, "c")], frozen={2})
-    assert overlaps([(1, "c"), (1, "actor")], frozen={1})
-    assert not overlaps([(1, "c"), (2, "actor"), (1, "c")], frozen={1})
+    assert overlaps([(1, "c"), (2, "actor"), (1, "c")])
+    assert overlaps([(1, "c"), (1, "actor")])
 
 
 class Contender:
@@ -78,7 +75,6 @@ class Attack:
         self.contenders = contenders
         self.file = open("history", "a+")
         self.history = []
-        self.frozen = set()
 
     def look(self):
         for contender in self.contenders:
@@ -111,9 +107,6 @@ class Attack:
             self.look()
         else:
             self.await_line(lambda later, _: later > token, f"another holds after the {fault} of {victim.name}")
-        # On a stalled machine, a short pause can outlast the lease too. The guard of a command is never frozen.
-        if "pause" in fault and victim.name != "shell" and self.history[-1][0] > token:
-            self.frozen.add(token)
         run("ip", "link", "set", victim.cable, "master", "switch")
         process.send_signal(signal.SIGCONT)
         Path(f"hold.{victim.name}").unlink()
@@ -137,7 +130,7 @@ def attack(library, contender, rounds):
             running.strike(victim, fault)
         for name in commands:
             running.await_line(lambda _, holder, name=name: holder == name, f"{name} holds again")
-    found = overlaps(running.history, running.frozen)
+    found = overlaps(running.history)
     print(*found, f"{len(strikes)} faults, {len(set(running.history))} grants, {len(found)} overlaps", sep="\n")
     return 1 if found else 0
 

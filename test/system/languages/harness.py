@@ -69,7 +69,9 @@ class Child(subprocess.Popen):
 class Voter(Child):
     """A cluster of one voter. `voters` is the option for its clients."""
 
-    def __init__(self, *options, host="127.0.0.1", program="paxtor"):
-        super().__init__(program, "node", "--name", "v", "--voters", f"v={host}:0", "--listen", f"{host}:0", "--memory",
-                         "--json", "--log-level", "error", *options)
+    def __init__(self, *options, host="127.0.0.1", port=0, program="paxtor", data_dir=None):
+        store = ["--data-dir", data_dir] if data_dir else ["--memory"]
+        super().__init__(program, "node", "--name", "v", "--voters", f"v={host}:{port}", "--listen", f"{host}:{port}",
+                         *store, "--json", "--log-level", "error", *options)
+        self.again = lambda: Voter(*options, port=self.voters.rpartition(":")[2], data_dir=data_dir)
         self.voters = "v=" + json.loads(self.line())["address"]

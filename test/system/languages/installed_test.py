@@ -15,10 +15,11 @@ def exports(prefix, _):
     """The library exports the functions of its header, and nothing else."""
     skip_without("nm")
     header = (prefix / "include/paxtor/paxtor.h").read_text()
-    declared = set(re.findall(r"^(?:int|const char\*) (\w+)\(", header, re.MULTILINE))
+    declared = set(re.findall(r"^(?:int|uint64_t|void|const char\*) (\w+)\(", header, re.MULTILINE))
     listed = run("nm", "-D", "--defined-only", next(prefix.rglob("libpaxtor_c.so.1"))).splitlines()
-    exported = {line.split()[-1] for line in listed} - {"PAXTOR_0.9"}
-    assert len(declared) > 10 and exported == {f"{name}@@PAXTOR_0.9" for name in declared}, exported
+    exported = dict(line.split()[-1].split("@@") for line in listed if " A " not in line)
+    assert set(exported) == declared, exported
+    assert list(exported.values()).count("PAXTOR_0.9") == 13, "a released version has changed"
 
 
 def configure(name, code, compiler, prefix, *options):
@@ -57,25 +58,46 @@ def pip(prefix, _):
     """pip installs the package without an index. The library finds its guardian by its own place."""
     if subprocess.run([sys.executable, "-m", "pip", "--version"], capture_output=True).returncode != 0:
         skip_without("pip for this Python")
-    for source in (ROOT / "libpaxtor/python", prefix / "share/paxtor/python"):
-        shutil.rmtree("site", ignore_errors=True)
-        run(sys.executable, "-m", "pip", "install", "--quiet", "--no-index", "--no-cache-dir", "--target", "site",
-            "--disable-pip-version-check", source)
-        assert Path("site/paxtor/py.typed").exists()
+    run(sys.executable, "-m", "pip", "install", "--quiet", "--no-index", "--no-cache-dir", "--target", "site",
+        "--disable-pip-version-check", prefix / "share/paxtor/python")
+    assert Path("site/paxtor/py.typed").exists()
     version = run(prefix / "bin/paxtor", "--version").split()[1]
-    assert Path(f"site/paxtor-{version}.dist-info").exists(), "wheel_backend.py has another version"
+    assert Path(f"site/paxtor-{version}.dist-info/entry_points.txt").exists()
     with Voter("--ttl", "60s", program=prefix / "bin/paxtor") as voter:
         environment = {"PYTHONPATH": "site", "PAXTOR_VOTERS": voter.voters, "PAXTOR_TTL": "60s"}
-        die = "import os, paxtor\nwith paxtor.join().lock('k', timeout=30): os._exit(0)"
-        run(sys.executable, "-c", die,
-            env=environment | {"LD_LIBRARY_PATH": str(next(prefix.rglob("libpaxtor_c.so.1")).parent)})
-        run(sys.executable, "-c", die, env=environment | {"PATH": str(prefix / "bin")})
+        for _ in range(2):
+            run(sys.executable, "-c", "import os, paxtor\nwith paxtor.join().lock('k', timeout=30): os._exit(0)",
+                env=environment)
+
+
+def run_page(name, prefix):
+    os.environ["PYTHONPATH"] = str(prefix / "share/paxtor/python")
+    print(run(sys.executable, ROOT / "test/docs/run_page.py", ROOT / "docs/guide" / name, prefix / "bin"))
 
 
 def page(prefix, _):
-    skip_without("cc", "c++", "pkg-config", "curl")
-    os.environ["PYTHONPATH"] = str(prefix / "share/paxtor/python")
-    print(run(sys.executable, ROOT / "test/docs/run_page.py", ROOT / "docs/guide/threads.md", prefix / "bin"))
+    skip_without("cc", "c++", "pkg-config")
+    run_page("threads.md", prefix)
+
+
+def python_page(prefix, _):
+    skip_without("curl", "gunicorn", "pytest")
+    os.environ["examples"] = str(prefix / "share/doc/paxtor/examples")
+    run_page("python.md", prefix)
+
+
+def last_line(prefix, _):
+    """pytest captures a test's stderr, but shows why the watchdog has ended it."""
+    skip_without("pytest")
+    with Voter(program=prefix / "bin/paxtor") as voter:
+        Path("test_loss.py").write_text(f"""import os, time, paxtor
+def test_loss():
+    with paxtor.join(wait=None).lock("asset/1"):
+        os.kill({voter.pid}, 9)
+        time.sleep({PATIENCE})""")
+        done = subprocess.run(["pytest"], capture_output=True, text=True, env=os.environ | {
+            "PYTHONPATH": str(prefix / "share/paxtor/python"), "PAXTOR_VOTERS": voter.voters})
+    assert done.returncode == 70 and 'keys: lock "asset/1"' in done.stderr, done
 
 
 def go(*_):
@@ -96,7 +118,8 @@ def main(build, compiler, part):
             run("cmake", "--install", build, "--prefix", prefix, "--component", component)
         os.environ.update(PKG_CONFIG_PATH=str(next(prefix.rglob("paxtor-c.pc")).parent), PYTHONDONTWRITEBYTECODE="1",
                           PAXTOR_JOIN_TIMEOUT=f"{PATIENCE}s")
-        {test.__name__: test for test in (exports, cmake, pip, page, go)}[part](prefix, compiler)
+        tests = (exports, cmake, pip, page, python_page, last_line, go)
+        {test.__name__: test for test in tests}[part](prefix, compiler)
 
 
 if __name__ == "__main__":

@@ -1,8 +1,11 @@
 """Tests the Python package. Usage: python_test.py PAXTOR LIBRARY [CLASS...]"""
 
 import asyncio
+import contextlib
+import contextvars
 import copy
 import ctypes
+import functools
 import gc
 import importlib.util
 import itertools
@@ -15,6 +18,9 @@ import subprocess
 import sys
 import tempfile
 import textwrap
+import threading
+import types
+import typing
 import unittest
 import warnings
 from concurrent.futures import ThreadPoolExecutor
@@ -42,11 +48,17 @@ def interrupt_at(step):
     steps = itertools.count()
 
     def profile(frame, event, _):
-        is_point = event == "c_return" or event == "call" and frame.f_code.co_name not in ("__exit__", "__del__")
-        if is_point and frame.f_globals is vars(paxtor) and next(steps) == step:
+        is_point = event == "c_return" or event == "call" and frame.f_code.co_name != "__del__"
+        if is_point and frame.f_globals["__name__"].startswith("paxtor") and next(steps) == step:
             raise KeyboardInterrupt
 
     return profile
+
+
+def is_alive(pid):
+    with contextlib.suppress(OSError):
+        return "State:\tZ" not in Path(f"/proc/{pid}/status").read_text()
+    return False
 
 
 def descriptors():
@@ -58,12 +70,14 @@ class WithVoter(unittest.TestCase):
     ttl = "60s"
 
     def setUp(self):
-        self.voter = Voter("--ttl", self.ttl)
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        self.voter = Voter("--ttl", self.ttl, data_dir=folder.name)
         self.addCleanup(self.voter.__exit__, None, None, None)
         os.environ.update(PAXTOR_VOTERS=self.voter.voters, PAXTOR_TTL=self.ttl)
 
     def join(self, **options):
-        cluster = paxtor.join(**options)
+        cluster = paxtor.join(wait=None, **options)
         self.addCleanup(cluster.leave)
         return cluster
 
@@ -115,13 +129,13 @@ class Locks(WithVoter):
 
     def test_keys_are_those_of_the_shell(self):
         cluster = self.join()
-        with cluster.lock("größe", 42, ["invoice", 7]):
+        with cluster.lock("größe", ["invoice", 7], 42):
             for key in ("größe", "42", '["invoice",7]'):
                 done = subprocess.run(["paxtor", "lock", key, "--timeout", "50ms", "--", "true"], capture_output=True)
                 self.assertEqual(done.returncode, 75, done.stderr)
             self.assert_taken(cluster, "42")
             self.assert_free(cluster, "042")
-            with self.assertRaises(paxtor.Deadlock), cluster.lock("42", timeout=30):
+            with cluster.lock("42", timeout=30):
                 pass
 
     def test_semaphores_and_readers(self):
@@ -132,7 +146,7 @@ class Locks(WithVoter):
             self.assertRaises(paxtor.TimedOut, cluster.lock("a", holders=2, timeout=0.05).acquire)
             second.release()
         with cluster.lock("r", holders=paxtor.SHARED) as outer:
-            self.assertRaises(paxtor.Deadlock, cluster.lock("r", holders=paxtor.SHARED).__enter__)
+            self.assertRaises(paxtor.Deadlock, cluster.lock("r").__enter__)
             with cluster.lock("r", holders=paxtor.SHARED, timeout=0) as inner:
                 self.assert_taken(cluster, "r")
             self.assertEqual((outer.valid, inner.valid), (True, False))
@@ -142,21 +156,131 @@ class Locks(WithVoter):
         with ThreadPoolExecutor(1) as pool:
             for holders in (2, paxtor.SHARED):
                 shared = cluster.lock(holders, holders=holders)
-                first, second = block(shared), block(cluster.lock(holders, holders=holders))
-                held = [next(first)]
-                self.assertRaisesRegex(paxtor.Invalid, "for each block", pool.submit(next, block(shared)).result)
-                held.append(pool.submit(next, second).result())
+                first, second = block(shared), block(shared)
+                held = [next(first), pool.submit(next, second).result()]
                 pool.submit(first.close).result()
                 self.assertEqual([one.valid for one in held], [False, True])
                 second.close()
-                self.assertRaises(paxtor.Invalid, next, block(shared))
                 self.assert_free(cluster, holders)
-            shared = cluster.lock("k")
-            with shared as early:
-                early.release()
-                self.assertRaises(paxtor.Invalid, pool.submit(next, block(shared)).result)
-            with shared as held:
+                with contextlib.ExitStack() as stack:
+                    stack.enter_context(shared)
+                    self.assertRaisesRegex(paxtor.Invalid, "for each block", pool.submit(shared.__enter__).result)
+                self.assert_free(cluster, holders)
+
+    def test_blocks_are_reentrant(self):
+        cluster = self.join()
+        lock = cluster.lock("k", timeout=30)
+
+        class Wrapper:
+            def __enter__(self):
+                return lock.__enter__()
+
+            def __exit__(self, *exception):
+                return lock.__exit__(*exception)
+
+        def descend(ways):
+            if not ways:
+                return self.assert_taken(cluster, "k") or set()
+            with ways[0] as held:
+                below = descend(ways[1:])
                 self.assertTrue(held.valid)
+            self.assertFalse(held.valid)
+            return below | {held.token}
+
+        for ways in itertools.permutations(range(4)):
+            made = [lock, Wrapper(), contextlib.contextmanager(block)(lock), Wrapper()]
+            self.assertEqual(len(descend([made[way] for way in ways])), 1)
+        with contextlib.ExitStack() as stack:
+            self.assertEqual(len({stack.enter_context(lock).token for _ in range(3)}), 1)
+        self.assert_free(cluster, "k")
+
+    def test_a_pools_thread_lends_no_lock_of_an_earlier_request(self):
+        lock = self.join().lock("k", timeout=0.05)
+        with ThreadPoolExecutor(1) as pool:
+            suspended = block(lock)
+            pool.submit(next, suspended).result()
+            self.assertRaises(paxtor.TimedOut, pool.submit(next, block(lock)).result)
+            suspended.close()
+        # As a web framework enters a dependency: the loop of its thread stays on the stack.
+        first, second = (contextlib.contextmanager(block)(lock) for _ in range(2))
+        contextvars.copy_context().run(first.__enter__)
+        self.assertRaises(paxtor.TimedOut, contextvars.copy_context().run, second.__enter__)
+        first.__exit__(None, None, None)
+
+    def test_tasks_reenter_their_own_locks_only(self):
+        cluster = self.join()
+        lock = cluster.lock("k", timeout=0.05)
+
+        async def enter():
+            async with lock as held:
+                with lock as inner:
+                    return {held.token, inner.token}
+
+        async def main():
+            async with lock as held:
+                self.assertEqual(await enter(), {held.token})
+                with self.assertRaises(paxtor.TimedOut):
+                    await asyncio.create_task(enter())
+            async with contextlib.AsyncExitStack() as stack:
+                await asyncio.create_task(stack.enter_async_context(lock))
+                results = await asyncio.gather(*(enter() for _ in range(20)), return_exceptions=True)
+                self.assertTrue(all(isinstance(result, paxtor.TimedOut) for result in results), results)
+
+        asyncio.run(main())
+        self.assert_free(cluster, "k")
+
+    def test_the_cluster_refuses_one_of_two_threads_that_wait_for_each_other(self):
+        both_hold = threading.Barrier(2)
+
+        def cross(cluster, own, other):
+            with contextlib.suppress(paxtor.Deadlock), cluster.lock(own):
+                both_hold.wait(PATIENCE)
+                with cluster.lock(other):
+                    return "through"
+            return "refused"
+
+        with ThreadPoolExecutor(2) as pool:
+            self.assertEqual(sorted(pool.map(cross, (self.join(), self.join()), "ab", "ba")), ["refused", "through"])
+
+    def test_a_released_key_is_free_for_the_next_process(self):
+        one, other = self.join(), self.join()
+
+        async def hand_over():
+            async with one.lock("k"):
+                pass
+            (await other.lock("k", timeout=0).acquire_async()).release()
+            await (await one.lock("k").acquire_async()).release_async()
+
+        for _ in range(50):
+            with one.lock("k"):
+                pass
+            other.lock("k", timeout=0).acquire().release()
+            asyncio.run(hand_over())
+            other.lock("k", timeout=0).acquire().release()
+
+    def test_the_habits_of_other_locks_work_or_get_advice(self):
+        cluster = self.join()
+        lock = cluster.lock("k")
+        self.assertTrue(lock.acquire())
+        lock.release()
+        self.assert_free(cluster, "k")
+        self.assertRaisesRegex(paxtor.Invalid, "not acquired", lock.release)
+        self.assertRaisesRegex(paxtor.Invalid, "held.release", cluster.lock("k", holders=2).release)
+        self.assertRaisesRegex(TypeError, "timeout=SECONDS", lock.acquire, blocking=False)
+        self.assertRaisesRegex(TypeError, "timeout=10", cluster.lock, "k", 10)
+        self.assertRaisesRegex(TypeError, "call it timeout", cluster.lock, "k", blocking_timeout=1)
+        self.assertRaisesRegex(AttributeError, "stays valid", getattr, lock, "extend")
+
+        def annotated(key: paxtor.Key | None): ...
+
+        self.assertIn(str, typing.get_args(typing.get_type_hints(annotated)["key"]))
+        with cluster.lock(range(2), types.MappingProxyType({"a": 1})):
+            self.assert_taken(cluster, [0, 1])
+
+    def test_the_log_goes_to_logging(self):
+        with self.assertLogs("paxtor", "INFO") as logs:
+            self.join(log_level="info")
+            eventually(lambda: any("INFO:paxtor:joined the cluster" in line for line in logs.output), "it logs")
 
     def test_an_interrupt_leaks_no_lock(self):
         lock = self.join().lock("k", timeout=30)
@@ -171,6 +295,7 @@ class Locks(WithVoter):
                     pass
                 finally:
                     sys.setprofile(None)
+                lock.acquire().release()
         self.assertEqual([str(warning.message) for warning in warned], [])
         self.assertLessEqual({call.args[0].exc_type for call in unraisable.call_args_list}, {KeyboardInterrupt})
         lock.acquire().release()
@@ -178,6 +303,7 @@ class Locks(WithVoter):
     def test_a_block_that_never_ends_warns(self):
         with self.assertWarnsRegex(RuntimeWarning, "stays held"):
             self.join().lock("k", strict=True).__enter__()
+            gc.collect()
 
     def test_nothing_is_pickled_or_copied(self):
         cluster = self.join()
@@ -191,23 +317,23 @@ class Locks(WithVoter):
         with ThreadPoolExecutor(1) as pool, cluster.lock("k") as held:
             self.assertFalse(pool.submit(held.wait_lost, 0.01).result(PATIENCE))
 
-    def test_with_and_async_with_of_one_key_do_not_nest(self):
-        cluster = self.join()
-        lock = cluster.lock("k", timeout=30)
+    def test_a_block_that_holds_up_the_event_loop_is_refused(self):
+        lock = self.join().lock("k", timeout=30)
 
         async def enter():
             async with lock:
                 pass
 
-        async def main():
-            async with lock as held:
-                with cluster.lock("other"), self.assertRaises(paxtor.Deadlock), lock:
-                    pass
-            with lock, self.assertRaises(paxtor.Deadlock):
-                await enter()
-            return held
+        async def block_the_loop():
+            with lock:
+                pass
 
-        self.assertFalse(asyncio.run(main()).valid)
+        async def main():
+            async with lock:
+                with self.assertRaises(paxtor.Deadlock):
+                    await asyncio.create_task(block_the_loop())
+
+        asyncio.run(main())
         with lock:
             self.assertRaises(paxtor.Deadlock, asyncio.run, enter())
 
@@ -232,11 +358,13 @@ class Locks(WithVoter):
                               (["k"], {"lock_delay": -1}), (["k"], {"timeout": math.nan}), (["k"], {"timeout": -1})]:
             with self.subTest(keys=keys, options=options), self.assertRaises(paxtor.Invalid):
                 cluster.lock(*keys, **options).acquire()
-        with cluster.lock("k"), self.assertRaises(paxtor.Deadlock), cluster.lock("k", timeout=PATIENCE):
+        with cluster.lock("k"), self.assertRaises(paxtor.Invalid), cluster.lock("k", strict=True):
             pass
+        self.assertRaises(paxtor.Invalid, cluster.lock, functools.reduce(lambda inner, _: [inner], range(100_000)))
+        self.assertRaises(paxtor.Invalid, cluster.lock, *range(65))
         self.assertRaisesRegex(paxtor.Invalid, "ttl", paxtor.join, tll="5s")
         with self.assertRaises(paxtor.Error) as caught:
-            paxtor.join(data_dir=Path(__file__, "data"))
+            paxtor.join(data_dir=Path(__file__, "data"), wait=None)
         self.assertEqual((type(caught.exception), caught.exception.code), (paxtor.Error, 10))
 
     def test_options_of_each_type(self):
@@ -290,15 +418,17 @@ class Locks(WithVoter):
                 tokens[seen:] = [held.token]
 
         async def main():
+            await count()
             before = descriptors()
-            await asyncio.gather(*(count() for _ in range(20)))
+            async with lock:
+                waiting = asyncio.gather(*(count() for _ in range(599)))
+                await asyncio.sleep(0)
+                self.assertLessEqual(descriptors(), before)
+            await waiting
             async with lock as held:
                 lost = asyncio.create_task(held.lost())
                 with self.assertRaises(asyncio.TimeoutError):
                     await asyncio.wait_for(lock.acquire_async(), 0.05)
-                with self.assertRaises(paxtor.Deadlock):
-                    async with cluster.lock("k", timeout=PATIENCE):
-                        pass
                 async for report in cluster.observe("k"):
                     if report.holders and report.holders[0].token == held.token:
                         break
@@ -307,7 +437,7 @@ class Locks(WithVoter):
             self.assertLessEqual(descriptors(), before)
 
         asyncio.run(main())
-        self.assertEqual(len(tokens), 20)
+        self.assertEqual(len(tokens), 600)
         self.assert_free(cluster, "k")
 
 
@@ -358,7 +488,7 @@ class Processes(WithVoter):
             import signal
             signal.signal(signal.SIGINT, signal.default_int_handler)
             sys.stderr = open(os.devnull, "w")
-            paxtor.join(join_timeout="1h")""") as child:
+            paxtor.join(join_timeout="1h", wait=None)""") as child:
             eventually(lambda: len(os.listdir(f"/proc/{child.pid}/task")) > 8, "it joins")
             child.send_signal(signal.SIGINT)
             self.assertEqual(child.wait(PATIENCE), -signal.SIGINT)
@@ -373,6 +503,48 @@ class Processes(WithVoter):
                 {end}""") as child:
                 self.assertEqual(child.wait(PATIENCE), status)
                 self.assert_free(cluster, "k")
+
+    def test_what_was_started_under_a_lock_is_dead_before_the_next_holder_begins(self):
+        cluster = self.join()
+        for end in ("os.kill(os.getpid(), 9)", "os._exit(0)", "os.execlp('sleep', 'sleep', '1000')"):
+            with self.subTest(end), script(f"""
+                from subprocess import Popen, check_output
+                cluster = paxtor.join()
+                with cluster.lock("released"):
+                    spared = Popen(["cat"]).pid
+                with cluster.lock("k", strict=True):
+                    daemon = check_output("setsid sleep 1000 > /dev/null & echo $!", shell=True)
+                    print(spared, int(daemon), Popen(["sleep", "1000"], env={{}}, start_new_session=True).pid)
+                    {end}""") as child:
+                processes = child.line().split()
+                with cluster.lock("k", timeout=30):
+                    self.assertEqual([is_alive(pid) for pid in processes], [True, False, False])
+
+    def test_a_program_can_wait_for_all_its_children(self):
+        with script("""
+            with paxtor.join().lock("k"):
+                try:
+                    os.wait()
+                except ChildProcessError:
+                    print("none")""") as child:
+            self.assertEqual(child.line(), "none")
+
+    def test_a_join_returns_while_the_cluster_is_down(self):
+        self.voter.send_signal(signal.SIGSTOP)
+        cluster = paxtor.join(wait=0)
+        self.addCleanup(cluster.leave)
+        observer = cluster.observe("k")
+        self.assertIsNone(observer.next(0))
+        self.assertRaises(paxtor.Unreachable, cluster.lock("k", timeout=0).acquire)
+        self.assertRaises(paxtor.Unreachable, asyncio.run, cluster.lock("k", timeout=0).acquire_async())
+        self.assertRaises(paxtor.Unreachable, paxtor.join, join_timeout="100ms", wait=None)
+        self.voter.send_signal(signal.SIGCONT)
+        held = asyncio.run(cluster.lock("k").acquire_async())
+        self.assertEqual(next(report for report in observer if report.holders).holders[0].token, held.token)
+        with self.assertRaises(paxtor.TimedOut) as busy:
+            cluster.lock("k", timeout=0.05).acquire()
+        self.assertNotIsInstance(busy.exception, paxtor.Unreachable)
+        held.release()
 
     def test_a_lock_delay_follows_a_death_and_no_release(self):
         cluster = self.join()
@@ -454,6 +626,50 @@ class Outage(WithVoter):
             self.assertEqual([thread.line(), task.line()], ["True", "True"])
             strict.stdin.write(b"\n")
             self.assertEqual(strict.line(), "True")
+
+    def test_a_stopped_holder_and_the_children_of_a_lost_lock_are_killed(self):
+        holder = """
+            from subprocess import Popen
+            with paxtor.join(log_level="off").lock("{key}") as held:
+                child = Popen(["sleep", "1000"])
+                print(child.pid)
+                held.wait_lost()
+            print(child.wait())"""
+        with script(holder.format(key="stopped")) as stopped, script(holder.format(key="cut off")) as cut_off:
+            child, _ = stopped.line(), cut_off.line()
+            stopped.send_signal(signal.SIGSTOP)
+            with self.join().lock("stopped"):
+                self.assertFalse(is_alive(child))
+                self.assertEqual(stopped.wait(PATIENCE), -signal.SIGKILL)
+            self.voter.send_signal(signal.SIGSTOP)
+            self.assertEqual(cut_off.line(), "-9")
+            self.voter.send_signal(signal.SIGCONT)
+
+    def test_the_release_of_a_strict_lock_arrives_after_a_leave_and_an_exit(self):
+        holder = """
+            cluster = paxtor.join(log_level="off", guardian={guardian})
+            with cluster.lock("{key}", strict=True) as held:
+                print("held")
+                input()
+            print("released")
+            {end}"""
+        ways = {"guardian": (True, "cluster.leave(); print('left'); input()"),
+                "leave": (False, "cluster.leave(); input()"), "exit": (False, "")}
+        with contextlib.ExitStack() as stack:
+            children = [stack.enter_context(script(holder.format(key=key, guardian=guardian, end=end)))
+                        for key, (guardian, end) in ways.items()]
+            self.assertEqual([child.line() for child in children], ["held"] * 3)
+            self.voter.kill()
+            self.voter.wait()
+            for child in children:
+                child.stdin.write(b"\n")
+            self.assertEqual([child.line() for child in children], ["released"] * 3)
+            self.assertEqual(children[0].line(), "left")
+            stack.enter_context(self.voter.again())
+            cluster = self.join()
+            for key in ways:
+                self.assert_free(cluster, key)
+            self.assertEqual(children[2].wait(PATIENCE), 0)
 
 
 if __name__ == "__main__":

@@ -1,0 +1,364 @@
+"""A lock, and a grant of it."""
+
+from __future__ import annotations
+
+import ctypes
+import functools
+import math
+import os
+import sys
+import threading
+import warnings
+import weakref
+from collections.abc import Awaitable, Callable
+from types import FrameType
+from typing import TYPE_CHECKING, Any, NoReturn
+
+from . import _c, _nesting, _waiting
+from ._errors import Invalid, checked
+from ._handles import Descriptor, OfThisProcess
+
+if TYPE_CHECKING:
+    from . import Cluster
+
+_NO_EXPIRY = "a lock stays valid for as long as its process is alive and reaches the cluster"
+_OTHER_HABITS = {
+    "locked": "use `held.valid` for your own lock, or cluster.observe(key) for any holder",
+    "owned": "use `held.valid`, where `held` is the result of `with` or acquire()",
+    "extend": f"remove the call: {_NO_EXPIRY}",
+    "reacquire": f"remove the call: {_NO_EXPIRY}",
+}
+
+# Guards `Lock._entered`. A signal handler may take a lock too.
+_guard = threading.RLock()
+
+
+def _renew_guard() -> None:
+    global _guard
+    _guard = threading.RLock()
+
+
+os.register_at_fork(after_in_child=_renew_guard)
+
+
+class Held(OfThisProcess):
+    """A granted lock. Any thread may use it and release it."""
+
+    token: int
+    """The fencing token: larger than that of every earlier holder."""
+    slots: tuple[int, ...]
+    """For each key, a number below `holders` that no other holder has."""
+    _is_released = True  # For __del__, if __init__ was interrupted.
+    _descriptor: Descriptor | None = None
+    _scope: _nesting.Scope | None = None
+    _acquired_from: weakref.ref[Lock] | None = None
+    _is_of_task = False
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._handle = ctypes.c_uint64()
+
+    # At shutdown, the module's names may be gone.
+    def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
+        # The program may still work under the lock, so a release here could make two holders.
+        if not (self._is_released or is_finalizing() or _c.library().check(self._handle) in (_c.FORKED, _c.INVALID)):
+            warnings.warn("a paxtor lock was dropped without release(), and stays held until the process ends",
+                          RuntimeWarning, stacklevel=2)
+
+    @property
+    def valid(self) -> bool:
+        """False once the lock is lost or released, and in a child of `fork`."""
+        return bool(_c.library().check(self._handle) == _c.OK)
+
+    @property
+    def time_left(self) -> float:
+        """How long it stays valid if the cluster falls silent now. `math.inf` for a strict lock."""
+        grant = _c.Grant(_c.GRANT_SIZE)
+        _c.library().read_grant(self._handle, 0, grant)
+        return math.inf if grant.time_left_ms == 2**63 - 1 else int(grant.time_left_ms) / 1000
+
+    def check(self) -> None:
+        """Raises OwnershipLost, Forked or Invalid unless it is valid."""
+        checked(_c.library().check(self._handle))
+
+    def wait_lost(self, timeout: float | None = None) -> bool:
+        """Waits until it is no longer valid. Returns False if the timeout passes first."""
+        return _waiting.wait(self._handle, lambda ms: bool(_c.library().wait_lost(self._handle, ms) != _c.OK), timeout)
+
+    async def lost(self) -> None:
+        """Waits until it is no longer valid."""
+        while self.valid:
+            await _waiting.loop_queue().news(self._handle)
+
+    def fileno(self) -> int:
+        """A descriptor that becomes readable at the loss. The release closes it."""
+        self._descriptor = self._descriptor or Descriptor()
+        return self._descriptor.get(self._handle)
+
+    def release(self) -> None:
+        """Others find the key free when it returns. An event loop does not wait for that: see `release_async`.
+
+        Raises Invalid if it was released before. Does nothing in a child of `fork`.
+        """
+        if (status := self._release()) > _c.PENDING and status != _c.FORKED:
+            checked(status)
+
+    async def release_async(self) -> None:
+        """The same for asyncio. Cancelling it does not stop the release."""
+        if (status := await self._release_async()) != _c.FORKED:
+            checked(status)
+
+    def _release(self) -> int:
+        """May be repeated."""
+        status: int
+        if self._is_of_task and (loop := _waiting.running_loop()):
+            status = _c.library().start_release(self._handle, _waiting.loop_queue(loop).handle)
+        elif greenlets := _waiting.greenlet_queue():
+            status = _c.library().start_release(self._handle, greenlets.handle)
+            self._finish_in(greenlets, status)
+        else:
+            status = _c.library().release(self._handle)
+        self._forget()
+        return status
+
+    async def _release_async(self) -> int:
+        queue = _waiting.loop_queue()
+        status: int = _c.library().start_release(self._handle, queue.handle)
+        await self._finish_async(queue, status)
+        return status
+
+    def _finish_in(self, queue: _waiting.GreenletQueue | None, status: int) -> None:
+        self._forget()
+        if queue and status == _c.PENDING:
+            queue.posted(self._handle.value)
+
+    async def _finish_async(self, queue: _waiting.LoopQueue, status: int) -> None:
+        self._forget()
+        if status == _c.PENDING:
+            await queue.posted(self._handle.value)
+
+    def _forget(self) -> None:
+        self._is_released = True
+        if self._descriptor:
+            self._descriptor.close()
+        if self._acquired_from and (lock := self._acquired_from()) and lock._acquired is self:
+            lock._acquired = None
+
+    def _read_grant(self, key_count: int) -> None:
+        grant = _c.Grant(_c.GRANT_SIZE)
+        slots = []
+        for index in range(key_count):
+            checked(_c.library().read_grant(self._handle, index, grant))
+            slots.append(grant.slot)
+        self.token, self.slots = grant.token, tuple(slots)
+
+
+class _BlockEnd:
+    """The `__exit__` or `__aexit__` of a Lock.
+
+    A `with` statement fetches it just before it enters. So each block gets a function of its own, which knows the
+    block's lock. That function is the library's: an interrupt at the start of a Python function would skip the release.
+
+    Other code fetches it from the class, or when the block ends. It then ends the latest block that was entered so.
+    """
+
+    def __init__(self, is_async: bool) -> None:
+        self._is_async = is_async
+
+    def __get__(self, lock: Lock | None, _: object = None) -> Callable[..., Any]:
+        if lock is None:
+            return Lock._end_entered_async if self._is_async else Lock._end_entered
+        return self._prepare(lock, sys._getframe(1))
+
+    def _prepare(self, lock: Lock, frame: FrameType) -> Callable[..., Any]:
+        held = lock._prepared[frame] = Held(lock._cluster)
+        entered = lock._entered[-1:]
+        if entered:
+            held._handle.value = entered[0]._handle.value
+        queue = _waiting.loop_queue() if self._is_async else _waiting.greenlet_queue()
+
+        def finish(status: int) -> Awaitable[None] | None:
+            ended = held
+            if lock._prepared.get(frame) is held:
+                del lock._prepared[frame]
+                ended = entered[0] if entered else held
+            lock._close_block(ended)
+            if isinstance(queue, _waiting.LoopQueue):
+                return ended._finish_async(queue, status)
+            ended._finish_in(queue, status)
+            return None
+
+        if queue is None:
+            return functools.partial(_c.library().release_then, held._handle, finish)
+        return functools.partial(_c.library().start_release_then, held._handle, queue.handle, finish)
+
+
+class Lock(OfThisProcess):
+    """What `Cluster.lock` returns. Each `with` or `acquire` is a new request, so threads and tasks may share it."""
+
+    _acquired: Held | None = None
+
+    def __init__(self, cluster: Cluster, keys: list[bytes], timeout_ms: int, options: _c.LockOptions) -> None:
+        self._cluster = cluster
+        self._keys = keys
+        self._timeout_ms = timeout_ms
+        self._options = options
+        self._prepared: dict[FrameType, Held] = {}
+        """By the frame of a `with` statement that is about to enter."""
+        self._entered: list[Held] = []
+        """The open blocks without such a statement, as of an ExitStack. Each is inside the one before."""
+
+    def acquire(self, *others: NoReturn, **named: NoReturn) -> Held:
+        """Waits for the lock, also inside a block that holds it. You release the result, on any thread."""
+        if others or named:
+            raise TypeError("acquire() takes no arguments: write cluster.lock(key, timeout=SECONDS).acquire(), and "
+                            "catch paxtor.TimedOut, or paxtor.Busy for timeout=0")
+        held, withdraw = Held(self._cluster), _c.library().start_release
+        try:
+            self._acquire(held, None)
+            return self._keep(held)
+        except BaseException:
+            withdraw(held._handle, 0)
+            raise
+
+    async def acquire_async(self) -> Held:
+        """The same for asyncio. Cancelling it withdraws the request."""
+        held, withdraw = Held(self._cluster), _c.library().start_release
+        try:
+            await self._acquire_async(held, None)
+            return self._keep(held)
+        except BaseException:
+            withdraw(held._handle, 0)
+            raise
+
+    def release(self) -> None:
+        """Releases what `acquire` has returned, as `threading.Lock` does."""
+        if self._options.holders > 1:
+            raise Invalid("this Lock can have several holders: write `held = lock.acquire()` and `held.release()`")
+        if (held := self._acquired) is None:
+            raise Invalid("this Lock is not acquired, and a `with` block releases by itself")
+        held.release()
+
+    # An interrupt may follow any call, so none stands between the end of `try` and the block.
+    def __enter__(self) -> Held:
+        frame, withdraw = sys._getframe(1), _c.library().start_release
+        prepared = self._prepared.pop(frame, None)
+        held = prepared or Held(self._cluster)
+        held._handle.value = 0
+        try:
+            outer = self._acquire(held, frame)
+            if prepared is None:
+                self._note_entered(held, outer)
+            return held
+        except BaseException:
+            withdraw(held._handle, 0)
+            self._close_block(held)
+            raise
+
+    async def __aenter__(self) -> Held:
+        frame, withdraw = sys._getframe(1), _c.library().start_release
+        prepared = self._prepared.pop(frame, None)
+        held = prepared or Held(self._cluster)
+        held._handle.value = 0
+        try:
+            outer = await self._acquire_async(held, frame)
+            if prepared is None:
+                self._note_entered(held, outer)
+            return held
+        except BaseException:
+            withdraw(held._handle, 0)
+            self._close_block(held)
+            raise
+
+    if TYPE_CHECKING:
+        def __exit__(self, *exception: object) -> None: ...
+
+        async def __aexit__(self, *exception: object) -> None: ...
+    else:
+        __exit__ = _BlockEnd(is_async=False)
+        __aexit__ = _BlockEnd(is_async=True)
+
+        def __getattr__(self, name: str) -> NoReturn:
+            advice = _OTHER_HABITS.get(name)
+            raise AttributeError(f"a paxtor.Lock has no attribute {name!r}" + (f": {advice}" if advice else ""))
+
+    def _keep(self, held: Held) -> Held:
+        if self._options.holders == 1:
+            self._acquired, held._acquired_from = held, weakref.ref(self)
+        return held
+
+    def _acquire(self, held: Held, frame: FrameType | None) -> list[_nesting.Scope]:
+        """`frame` has entered the block. It is None without a block. Returns as `_request`."""
+        timeout_ms = self._timeout_ms if self._cluster._has_joined else self._cluster._await_join(self._timeout_ms)
+        outer = self._request(held, timeout_ms, frame)
+        _waiting.wait(held._handle, lambda ms: checked(_c.library().wait(held._handle, ms)), None)
+        held._read_grant(len(self._keys))
+        return outer
+
+    async def _acquire_async(self, held: Held, frame: FrameType | None) -> list[_nesting.Scope]:
+        held._is_of_task = True
+        queue = _waiting.loop_queue()
+        timeout_ms = self._timeout_ms
+        if not self._cluster._has_joined:
+            timeout_ms = await self._cluster._await_join_async(timeout_ms)
+        outer = self._request(held, timeout_ms, frame)
+        while not checked(_c.library().poll(held._handle, 0)):
+            await queue.news(held._handle)
+        held._read_grant(len(self._keys))
+        return outer
+
+    def _request(self, held: Held, timeout_ms: int, frame: FrameType | None) -> list[_nesting.Scope]:
+        """Returns the scopes whose locks it may reenter."""
+        options = self._options
+        outer: list[_nesting.Scope] = []
+        if frame is not None:
+            loop = _waiting.running_loop()
+            task = loop and sys.modules["asyncio"].current_task(loop)
+            held._scope, outer, blocked = _nesting.enter(frame, task)
+            if task:
+                of_tasks = _waiting.loop_queue(loop).scopes
+                if not held._is_of_task:
+                    blocked += [scope for scope in of_tasks if scope.task is not task]
+                of_tasks.add(held._scope)
+            options = _c.LockOptions.from_buffer_copy(options)
+            options.flags |= _c.REENTRANT
+            options.caller = held._scope.number
+            if outer:
+                options.outer_callers = _callers(outer)
+            if blocked:
+                options.blocked_callers = _callers(blocked)
+        held._is_released = False
+        checked(_c.library().request(self._cluster._handle, self._keys[0], timeout_ms, options, held._handle))
+        return outer
+
+    def _note_entered(self, held: Held, outer: list[_nesting.Scope]) -> None:
+        with _guard:
+            # Nothing would tell which of two such blocks ends.
+            if self._entered and self._entered[-1]._scope not in outer:
+                raise Invalid("another block uses this Lock without a `with` statement, as through an ExitStack: call "
+                              "cluster.lock(...) for each block")
+            self._entered.append(held)
+
+    def _close_block(self, held: Held) -> None:
+        held._is_released = True
+        held._scope = None
+        if self._entered:
+            with _guard:
+                if held in self._entered:
+                    self._entered.remove(held)
+
+    def _end_entered(self, *exception: object) -> None:
+        held = self._entered[-1]
+        try:
+            self._close_block(held)
+        finally:
+            held._release()
+
+    async def _end_entered_async(self, *exception: object) -> None:
+        held = self._entered[-1]
+        self._close_block(held)
+        await held._release_async()
+
+
+def _callers(scopes: list[_nesting.Scope]) -> ctypes.Array[ctypes.c_uint64]:
+    return (ctypes.c_uint64 * (len(scopes) + 1))(*(scope.number for scope in scopes))
