@@ -27,7 +27,7 @@ fingerprint() {
   [ "$1" = lint ] || pages+=(':!.ci' ':!.github')
   case $1 in
     lint) hash_files "${pages[@]}" ;;
-    storm | shared) hash_files "${pages[@]}" "${simulator[@]}" "$unit" "$actors" "$system" ;;
+    storm | shared | wheel) hash_files "${pages[@]}" "${simulator[@]}" "$unit" "$actors" "$system" ;;
     upgrade) hash_files "${pages[@]}" "${simulator[@]}" "$unit" "$actors" ;;
     arm64) hash_files "${pages[@]}" "${simulator[@]}" "$actors" "$system" ;;
     asan) hash_files "${pages[@]}" "${programs[@]}" "$unit" ;;
