@@ -1,5 +1,6 @@
 // What the C interface offers to runtimes with tasks: nested locks, queues, and quick calls.
 
+#include <algorithm>
 #include <array>
 #include <cstdlib>
 #include <latch>

@@ -108,7 +108,9 @@ TEST_CASE("nested lock: asking for a key that any enclosing lock holds is refuse
   CHECK(result.status == 1);
   CHECK(contains(result.err, "an enclosing 'paxtor lock' holds \"k\""));
   const auto inside_reader = [&](const words& inner) {
-    return nodes.run("lock", words{"--shared"} + around(nodes, inner, "k")).status;
+    auto arguments = around(nodes, inner, "k");
+    arguments.insert(arguments.begin(), "--shared");
+    return nodes.run("lock", arguments).status;
   };
   CHECK(inside_reader({"k", "--shared", "--", "true"}) == 0);
   CHECK(inside_reader({"k", "--", "true"}) == 1);
