@@ -54,6 +54,7 @@ void actor_model::spawn(generator own) {
                                   + std::to_string(all_.plan.actors()));
   auto& who = actors_[id];
   who.plan = draw_script(own, all_.how);
+  who.is_thread = all_.how.thread_percent != 0 && own.chance(all_.how.thread_percent);
   who.random = own;
   children_.on_started(id);
   run(id);
@@ -82,16 +83,23 @@ void actor_model::run(local_actor_id id) {
       do_ask(id, who, what);
       break;
     case step::kind::keep:
-      keeper_.keep(id, what.keys.front(), !who.owns.empty() && who.holders == 1, who.random.fork(),
-                   [this, id] { run(id); });
+      keeper_.keep(id, what.keys.front(), !who.owns.empty() && who.holders == 1 && !who.is_thread,
+                   who.random.fork(), [this, id] { run(id); });
       break;
   }
 }
 
 void actor_model::do_acquire(local_actor_id id, actor& who, const step& what) {
   who.holders = what.holders;
-  who.known_to_agent = true;
   registry::acquire command{{}, id, what.keys, what.mode, what.ownership};
+  if (who.is_thread) {
+    command.actor = next_actor();
+    for (const auto& outer : who.locks)
+      command.enclosing.push_back(outer.first);
+    who.locks.emplace_back(command.actor, what.ownership);
+  } else {
+    who.known_to_agent = true;
+  }
   command.co_holders = what.holders - 1;
   command.delay_ms = what.delay_ms;
   if (id.value % 4 == 0)
@@ -103,7 +111,7 @@ void actor_model::do_acquire(local_actor_id id, actor& who, const step& what) {
     who.random.chance(10) ? std::optional{draw(who.random, 0us, all_.how.hold * 2)} : std::nullopt;
   auto request =
     node_.request("acquire by a" + to_string(id), [&](session::node_core& node, time_point t) {
-      auto r = node.submit(t, command, deadline, id);
+      auto r = node.submit(t, command, deadline, command.actor);
       asked_[r].who = id;
       who.waits_for = r;
       return r;
@@ -259,13 +267,37 @@ void actor_model::end(local_actor_id id, const char* why) {
   auto known = i->second.known_to_agent;
   auto& random = i->second.random;
   auto told = draw(random, 0us, random.chance(5) ? duration{20ms} : duration{300us});
+  auto locks = std::move(i->second.locks);
   actors_.erase(i);
   keeper_.ended(id);
-  children_.on_exited(id, std::move(end_claims), [this, id, known, told] {
+  children_.on_exited(id, std::move(end_claims), [this, id, known, told, locks] {
+    for (const auto& lock : locks)
+      home_.later(told, [this, lock] { release(lock.first, lock.second); });
     if (known)
       home_.later(told, [this, id] {
         node_.use([id](session::agent& a, time_point t) { a.owner_exited(t, id, "ended"); });
       });
+  });
+}
+
+void actor_model::release(local_actor_id owner, registry::ownership kind) {
+  node_.use([this, owner, kind](session::agent& a, time_point t) {
+    if (releasing_.empty())
+      await_releases();
+    releasing_.insert(owner);
+    a.release(t, owner, kind);
+  });
+}
+
+void actor_model::await_releases() {
+  home_.later(10ms, [this] {
+    node_.use([this](session::agent& a, time_point) {
+      for (const auto owner : a.take_release_news().returned)
+        if (releasing_.erase(owner) == 0)
+          all_.judge.hear(wrong("once", "the release of a" + to_string(owner) + " returns twice"));
+      if (!releasing_.empty())
+        await_releases();
+    });
   });
 }
 
@@ -279,8 +311,12 @@ void actor_model::kill(local_actor_id id) {
 }
 
 void actor_model::fenced(const session::fence& what) {
-  for (auto id : what.owners)
+  for (auto id : what.owners) {
     kill(id);
+    for (const auto& [thread, who] : actors_)
+      if (std::ranges::any_of(who.locks, [id](const auto& lock) { return lock.first == id; }))
+        kill(thread);
+  }
   host_.fenced(what.singletons);
 }
 
@@ -315,6 +351,8 @@ std::string actor_model::unsettled_names() const {
   // R6: all handles are dropped in the end.
   if (node_.core().names().size() != 0 && !node_.leaving())
     return "it follows names for which it has no handle";
+  if (!releasing_.empty())
+    return "the release of a" + to_string(*releasing_.begin()) + " does not return";
   if (auto stale = observer_.unsettled(); !stale.empty())
     return stale;
   return host_.unsettled();

@@ -2,7 +2,9 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "libpaxtor/base/random.hpp"
@@ -67,6 +69,9 @@ private:
     /// It called acquire or an owned put: its end is reported.
     bool known_to_agent = false;
     bool dying = false;
+    bool is_thread = false;
+    /// Of a thread: the owner of each lock that it has asked for, the outermost first.
+    std::vector<std::pair<local_actor_id, registry::ownership>> locks;
   };
 
   /// What a request was about, until it completes.
@@ -92,6 +97,8 @@ private:
   void received(local_actor_id id, session::request_id request, const session::completion& how);
   void granted(local_actor_id id, actor& who, const session::granted& what);
   void end(local_actor_id id, const char* why);
+  void release(local_actor_id owner, registry::ownership kind);
+  void await_releases();
   void kill(local_actor_id id);
   void use_name(generator own);
   [[nodiscard]] claimant me(local_actor_id id) const;
@@ -109,6 +116,8 @@ private:
   local_actor_id last_actor_;
   std::map<local_actor_id, actor> actors_;
   std::map<session::request_id, asked> asked_;
+  /// R24: the owners whose release has not returned.
+  std::set<local_actor_id> releasing_;
 };
 
 } // namespace paxtor::sim

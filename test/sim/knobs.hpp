@@ -101,6 +101,8 @@ struct knobs {
   unsigned strict_percent = 0;
   /// R23, never drawn: of lock requests name numbers, and spell each as `42` or as `"42"`.
   unsigned spelling_percent = 0;
+  /// R3 and R24, never drawn: of actors are threads. Each of their locks is an owner of its own.
+  unsigned thread_percent = 0;
   /// R12 to R14: actors also share, observe and delay locks. It follows from the seed's number.
   bool sharing = false;
   unsigned put_percent = 0;
@@ -283,6 +285,7 @@ void knobs::each(Self& self, F&& f) {
   f("deadline_percent", self.deadline_percent);
   f("strict_percent", self.strict_percent);
   f("spelling_percent", self.spelling_percent);
+  f("thread_percent", self.thread_percent);
   f("sharing", self.sharing);
   f("put_percent", self.put_percent);
   f("ask_percent", self.ask_percent);

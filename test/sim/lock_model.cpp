@@ -89,22 +89,22 @@ void lock_model::add_waited_for(const std::string& key, owner_id who,
   }
 }
 
-bool lock_model::closes_cycle(const std::vector<std::string>& keys, owner_id who) const {
+bool lock_model::closes_cycle(const request& asked) const {
   std::vector<owner_id> open;
-  for (const auto& key : keys)
-    add_waited_for(key, who, open);
+  for (const auto& key : asked.keys)
+    add_waited_for(key, asked.who, open);
   std::set<owner_id> seen;
   while (!open.empty()) {
     const auto next = open.back();
     open.pop_back();
-    if (next == who)
+    if (asked.blocked.contains(next))
       return true;
     if (!seen.insert(next).second)
       continue;
     for (const auto& x : waits_)
-      if (x.who == next)
+      if (x.blocked.contains(next))
         for (const auto& key : x.keys)
-          add_waited_for(key, next, open);
+          add_waited_for(key, x.who, open);
   }
   return false;
 }
@@ -123,6 +123,10 @@ verdict lock_model::acquired(index at, owner_id who, const registry::acquire& wh
   // S5: an ended holder keeps its slot until it is reaped.
   const auto may_wait = !free || paused_ || is_to_reap(keys);
   const auto tries = what.mode == registry::acquire_mode::try_once;
+  const bool strict = what.kind == registry::ownership::strict;
+  request asked{who, what.from.number, keys, strict, what.delay_ms, {who}};
+  for (const auto outer : what.enclosing)
+    asked.blocked.insert({who.session, outer});
   switch (reply.code) {
     case status::granted: {
       if (paused_ && !holds(who, what.keys, reply.grant, reply.slots))
@@ -130,7 +134,6 @@ verdict lock_model::acquired(index at, owner_id who, const registry::acquire& wh
       if (!free)
         return wrong("first come, first served",
                      about() + " was granted at once, out of turn: " + text(keys.front()));
-      const bool strict = what.kind == registry::ownership::strict;
       if (auto bad = take(keys, {who, token{at.value}, strict, limit, 0, what.delay_ms},
                           reply.slots))
         return bad;
@@ -140,19 +143,19 @@ verdict lock_model::acquired(index at, owner_id who, const registry::acquire& wh
       return {};
     }
     case status::busy:
-      if (!tries || (free && !may_be_delayed(keys) && !(may_wait && closes_cycle(keys, who))))
+      if (!tries || (free && !may_be_delayed(keys) && !(may_wait && closes_cycle(asked))))
         return wrong("first come, first served",
                      about() + " was told busy, " + (free ? "but may have it" : "but waits"));
       return {};
     case status::deadlock:
-      if (tries || !may_wait || !closes_cycle(keys, who))
+      if (tries || !may_wait || !closes_cycle(asked))
         return wrong("deadlock", about() + " was refused, but closes no cycle");
       return {};
     case status::queued:
       if (!may_wait || (tries && !free))
         return wrong("first come, first served",
                      about() + " has to wait, " + (free ? "but may have it" : "but only tried"));
-      if (closes_cycle(keys, who))
+      if (closes_cycle(asked))
         return wrong("deadlock", about() + " waits in a cycle");
       for (const auto& key : keys) {
         auto& x = keys_[key];
@@ -161,8 +164,7 @@ verdict lock_model::acquired(index at, owner_id who, const registry::acquire& wh
         if (!mine(key, who) && std::find(x.queue.begin(), x.queue.end(), who) == x.queue.end())
           x.queue.push_back(who);
       }
-      waits_.push_back(
-        {who, what.from.number, keys, what.kind == registry::ownership::strict, what.delay_ms});
+      waits_.push_back(std::move(asked));
       return {};
     default:
       return {}; // refused for other reasons: nothing was done

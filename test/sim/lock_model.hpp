@@ -99,6 +99,8 @@ private:
     std::vector<std::string> keys;
     bool strict = false;
     std::uint64_t delay_ms = 0;
+    /// Its owner, and those that it is nested in.
+    std::set<owner_id> blocked{};
   };
   /// R14: a holder that has ended with its session. It must count until `earliest`, and may until
   /// `latest`, because the registry starts its timer only when the lock is reaped.
@@ -125,7 +127,7 @@ private:
   /// True if a dead holder of one of the keys may count or not.
   [[nodiscard]] bool may_be_delayed(const std::vector<std::string>& keys) const;
   [[nodiscard]] bool is_to_reap(const std::vector<std::string>& keys) const;
-  [[nodiscard]] bool closes_cycle(const std::vector<std::string>& keys, owner_id who) const;
+  [[nodiscard]] bool closes_cycle(const request& asked) const;
   /// Gives the owner those of the keys that it lacks.
   [[nodiscard]] verdict take(const std::vector<std::string>& keys, const holding& asked,
                              const slot_list& slots);

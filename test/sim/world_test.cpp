@@ -146,6 +146,12 @@ TEST_CASE("world: both spellings of an id are one lock") {
   CHECK(counts_of_runs_with("spelling_percent", 6, "100").grants > 50);
 }
 
+TEST_CASE("world: the nested locks of threads deadlock, and their releases return") {
+  const auto all = counts_of_runs_with("thread_percent", 12, "100");
+  CHECK(all.grants > 100);
+  CHECK(all.deadlocks > 5);
+}
+
 TEST_CASE("world: promises are kept, and broken") {
   const auto all = counts_of_runs_with("promises", 20);
   CHECK(all.promises_kept > 100);
