@@ -7,6 +7,8 @@
 #include <utility>
 
 #include <caf/send.hpp>
+#include <sys/resource.h>
+#include <unistd.h>
 
 #include "actors/c/embedded_node.hpp"
 #include "libpaxtor/base/key_id.hpp"
@@ -19,6 +21,21 @@ namespace {
 /// A killed process runs no more of its code, but may take a moment to close its files.
 constexpr int max_kill_rounds = 20;
 constexpr std::chrono::milliseconds kill_round_pause{2};
+
+/// Returns false if there was no such process. The program may have used up its descriptors, so
+/// this runs in a thread with a table of its own.
+bool kill_and_await(std::uint64_t first_mark, std::uint64_t last_mark) {
+  int round = 0;
+  std::thread{[&] {
+    constexpr unsigned needed = 4;
+    rlimit files{};
+    ::getrlimit(RLIMIT_NOFILE, &files);
+    ::close_range(static_cast<unsigned>(files.rlim_cur) - needed, ~0U, CLOSE_RANGE_UNSHARE);
+    for (; round < max_kill_rounds && !guardian::kill_marked(first_mark, last_mark, -1); ++round)
+      std::this_thread::sleep_for(kill_round_pause);
+  }}.join();
+  return round > 0;
+}
 
 const handle_end& lock_lost() {
   static const auto* const reason = new handle_end{make_reason(
@@ -200,10 +217,10 @@ void thread_locks::forget_holder(const lock_handle& lock) {
     first_lost_mark_ = *lock.mark_;
   marks_.erase(lock.mark_);
   if (lock.session_.valid()) {
-    (*parts_.page)->owners = --bounded_holders_;
-    // The next holder waits for the lease, or for the end of the session, which needs this release.
-    if (bounded_holders_ == 0 && first_lost_mark_ != 0)
+    // If the lease ends meanwhile, the watchdog ends this process, and the guardian kills the rest.
+    if (bounded_holders_ == 1 && first_lost_mark_ != 0)
       kill_children_of_lost_locks();
+    (*parts_.page)->owners = --bounded_holders_;
   }
   publish_marks();
 }
@@ -214,10 +231,7 @@ void thread_locks::kill_children_of_lost_locks() {
     return; // A renewal has come at the last moment.
   // This process itself gets a mark beyond them.
   const auto last = parts_.marks.advance() - 1;
-  int round = 0;
-  for (; round < max_kill_rounds && !guardian::kill_marked(first, last, -1); ++round)
-    std::this_thread::sleep_for(kill_round_pause);
-  if (round > 0)
+  if (kill_and_await(first, last))
     net::log(net::level::warn, "has killed the processes that were started under a lost lock");
 }
 

@@ -1,5 +1,7 @@
 #include "net/guardian/child_marks.hpp"
 
+#include <algorithm>
+#include <array>
 #include <charconv>
 #include <csignal>
 #include <filesystem>
@@ -7,6 +9,7 @@
 #include <string>
 #include <string_view>
 #include <system_error>
+#include <utility>
 
 #include <fcntl.h>
 #include <sys/resource.h>
@@ -22,9 +25,33 @@ namespace {
 /// Each process begins at a random mark from here to 1.5 times this.
 constexpr std::uint64_t lowest_mark = std::uint64_t{1} << 62U;
 
+struct place {
+  decltype(RLIMIT_LOCKS) resource;
+  /// As in /proc.
+  std::string_view name;
+};
+
+/// The first has the latest mark, and the others those of ancestors, the nearest first.
+constexpr std::array places{
+  place{RLIMIT_LOCKS, "Max file locks"}, place{RLIMIT_RSS, "Max resident set"},
+  place{RLIMIT_RTTIME, "Max realtime timeout"}, place{RLIMIT_FSIZE, "Max file size"}};
+
 void set_soft_limit(decltype(RLIMIT_LOCKS) resource, std::uint64_t value) {
   const rlimit limit{value, RLIM_INFINITY};
   ::setrlimit(resource, &limit);
+}
+
+/// Moves each inherited mark to the next place that has no real limit.
+void make_room_for_own_marks() {
+  rlim_t moved = RLIM_INFINITY;
+  for (const auto& next : places) {
+    rlimit limit{};
+    ::getrlimit(next.resource, &limit);
+    if (limit.rlim_cur >= lowest_mark && limit.rlim_max == RLIM_INFINITY)
+      set_soft_limit(next.resource, std::exchange(moved, limit.rlim_cur));
+    if (moved == RLIM_INFINITY)
+      return;
+  }
 }
 
 /// 0 if it is "unlimited".
@@ -52,10 +79,7 @@ void child_marks::publish_in(const std::shared_ptr<shared_page>& page) {
 
 std::uint64_t child_marks::advance() {
   if (latest_ == 0) {
-    rlimit inherited{};
-    ::getrlimit(RLIMIT_LOCKS, &inherited);
-    if (inherited.rlim_cur >= lowest_mark && inherited.rlim_cur != RLIM_INFINITY)
-      set_soft_limit(RLIMIT_RSS, inherited.rlim_cur);
+    make_room_for_own_marks();
     std::random_device source;
     latest_ =
       lowest_mark + std::uniform_int_distribution<std::uint64_t>{0, lowest_mark / 2}(source);
@@ -76,7 +100,6 @@ void child_marks::start_over() {
 bool kill_marked(std::uint64_t first, std::uint64_t last, int spared) {
   if (canary("CHILDREN_OUTLIVE_THEIR_LOCK"))
     return true;
-  const auto is_wanted = [&](std::uint64_t mark) { return mark >= first && mark <= last; };
   const auto spared_name = std::to_string(pid_behind(spared));
   bool are_gone = true;
   std::error_code failed;
@@ -88,8 +111,11 @@ bool kill_marked(std::uint64_t first, std::uint64_t last, int spared) {
     // The folder stays that of one process, and serves as its pidfd.
     const net::channel folder{::open(next->path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
     const auto limits = read_file_at(folder.fd(), "limits");
-    if (!is_wanted(soft_limit_in(limits, "Max file locks"))
-        && !is_wanted(soft_limit_in(limits, "Max resident set")))
+    const auto is_wanted = [&](const place& where) {
+      const auto mark = soft_limit_in(limits, where.name);
+      return mark >= first && mark <= last;
+    };
+    if (std::ranges::none_of(places, is_wanted))
       continue;
     const auto status = read_file_at(folder.fd(), "status");
     const auto has = [&](std::string_view line) { return status.find(line) != std::string::npos; };
@@ -101,6 +127,12 @@ bool kill_marked(std::uint64_t first, std::uint64_t last, int spared) {
     send_signal(folder.fd(), status.starts_with("Name:\tpaxtor-guard\n") ? SIGCONT : SIGKILL);
   }
   return are_gone;
+}
+
+void remove_mark(int pidfd) {
+  const rlimit none{RLIM_INFINITY, RLIM_INFINITY};
+  if (const auto pid = pid_behind(pidfd); pid > 0)
+    ::prlimit(pid, RLIMIT_LOCKS, &none, nullptr);
 }
 
 } // namespace paxtor::guardian

@@ -8,8 +8,8 @@
 /// process takes its next mark at each grant, so a child's mark tells which locks came before it.
 /// No list of children could be complete: their parent may die right after a fork.
 ///
-/// A marked process that takes locks itself keeps the mark that it has inherited in RLIMIT_RSS,
-/// which Linux does not enforce either.
+/// A marked process that takes locks itself keeps the marks of its three nearest such ancestors in
+/// other soft limits. A number of that size limits nothing.
 
 #include <cstdint>
 #include <memory>
@@ -42,5 +42,8 @@ private:
 /// Guardians and the guards of `paxtor lock` are not killed, because they free other locks. A guard
 /// ends by itself, and is waited for.
 [[nodiscard]] bool kill_marked(std::uint64_t first, std::uint64_t last, int spared);
+
+/// The process behind this pidfd has called exec: what it starts from now on is under no lock.
+void remove_mark(int pidfd);
 
 } // namespace paxtor::guardian

@@ -299,8 +299,10 @@ void process::look_at_ward() {
   if (!ward_fd_ || !page_)
     return;
   // A process that dies loses its memory first, and its pidfd will tell how it has ended.
-  if (memory_.fd() >= 0 && is_memory_gone(memory_.fd()) && can_run(ward_fd_->owned.fd()))
+  if (memory_.fd() >= 0 && is_memory_gone(memory_.fd()) && can_run(ward_fd_->owned.fd())) {
+    remove_mark(ward_fd_->owned.fd());
     return ward_ended("replaced itself with exec");
+  }
   auto pause = enforce_lease();
   if (look_pause_ < look_again_max) {
     pause = std::min<std::chrono::nanoseconds>(pause, look_pause_);

@@ -74,8 +74,10 @@ TEST_CASE("F10: the processes that were started between two marks are killed, an
   const sleeper daemon{true};
   const auto last = marks.advance();
   const sleeper locker{false, [&marks] {
-                         marks.start_over();
-                         (void)marks.advance();
+                         for (int generation = 0; generation < 3; ++generation) {
+                           marks.start_over();
+                           (void)marks.advance();
+                         }
                        }};
   CHECK((*page)->last_mark == last);
   const paxtor::net::channel self{guardian::open_pidfd(::getpid())};
