@@ -1,4 +1,5 @@
 #include <array>
+#include <atomic>
 #include <condition_variable>
 #include <latch>
 #include <mutex>
@@ -52,6 +53,31 @@ TEST_CASE("mutex: it is recursive, so scoped_lock takes two that have a key in c
     CHECK_FALSE(is_free(member, "a", 0ms));
   }
   CHECK(is_free(member, "common", patience));
+}
+
+TEST_CASE("mutex: threads whose scoped_locks have opposite orders seldom start over") {
+  struct counted : mutex {
+    using mutex::mutex;
+    void lock() {
+      ++rounds;
+      mutex::lock();
+    }
+    std::atomic<int> rounds = 0;
+  };
+  const node member{alone()};
+  counted first{member, "a"};
+  counted second{member, "b"};
+  constexpr int sections = 100;
+  const auto work = [](counted& one, counted& other) {
+    for (int done = 0; done < sections; ++done) {
+      const std::scoped_lock both{one, other};
+    }
+  };
+  {
+    const std::jthread forwards{[&] { work(first, second); }};
+    work(second, first);
+  }
+  CHECK(first.rounds + second.rounds < 2 * sections * 5);
 }
 
 TEST_CASE("mutex: a thread that has ended leaves its lock to no later thread") {
@@ -142,6 +168,7 @@ TEST_CASE("mutex: misuse throws, and leaves the lock with its holder") {
   const std::shared_lock reading{table};
   CHECK(thrown_by([&] { table.lock(); }) == PAXTOR_DEADLOCK);
   CHECK_FALSE(table.try_lock());
+  CHECK_FALSE(table.try_lock_for(20ms));
   std::jthread{[&] {
     CHECK_FALSE(door.valid());
     CHECK(thrown_by([&] { door.unlock(); }) == PAXTOR_INVALID);

@@ -8,6 +8,7 @@
 #error "<paxtor/mutex.hpp> needs C++20: compile with -std=c++20, or use <paxtor/paxtor.h>"
 #endif
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <list>
@@ -67,6 +68,9 @@ inline std::int64_t rounded_up(c_timeout timeout) {
     return PAXTOR_FOREVER;
   return timeout.count() > 0 ? std::chrono::ceil<std::chrono::milliseconds>(timeout).count() : 0;
 }
+
+/// How many times this thread has locked any mutex, and not yet unlocked it.
+inline thread_local std::uint64_t locks_of_this_thread = 0;
 
 /// Releases a request, a lock or an observer.
 struct scoped_handle {
@@ -136,7 +140,7 @@ public:
     const int status = acquire(options_.holders, PAXTOR_FOREVER, cancel);
     return status != PAXTOR_PENDING && is_acquired(status);
   }
-  [[nodiscard]] bool try_lock() { return is_acquired(acquire(options_.holders, 0)); }
+  [[nodiscard]] bool try_lock() { return acquire_now(options_.holders); }
   [[nodiscard]] bool try_lock_for(detail::c_timeout timeout) {
     return acquire_for(options_.holders, timeout);
   }
@@ -162,11 +166,12 @@ public:
         std::this_thread::yield();
     }
     paxtor_release(mine.front().lock);
+    --detail::locks_of_this_thread;
   }
 
   /// The same for a reader.
   void lock_shared() { detail::throw_unless_ok(acquire(PAXTOR_SHARED, PAXTOR_FOREVER)); }
-  [[nodiscard]] bool try_lock_shared() { return is_acquired(acquire(PAXTOR_SHARED, 0)); }
+  [[nodiscard]] bool try_lock_shared() { return acquire_now(PAXTOR_SHARED); }
   [[nodiscard]] bool try_lock_shared_for(detail::c_timeout timeout) {
     return acquire_for(PAXTOR_SHARED, timeout);
   }
@@ -222,12 +227,29 @@ private:
     paxtor_handle watched = 0;
   };
 
+  /// `std::lock` waits for one mutex, tries the others, and starts over if one is taken. A released
+  /// key goes to the next in line, so two such threads would swap their keys for ever. If both wait
+  /// for a few round trips instead, the cluster refuses just one of them.
+  bool acquire_now(std::uint32_t holders) {
+    constexpr int round_trips = 4;
+    const auto begun = std::chrono::steady_clock::now();
+    int status = acquire(holders, 0);
+    if (status == PAXTOR_BUSY && detail::locks_of_this_thread > 0)
+      status = acquire(
+        holders, detail::rounded_up(round_trips * (std::chrono::steady_clock::now() - begun)));
+    return status != PAXTOR_DEADLOCK && is_acquired(status);
+  }
+
   /// The cluster measures a timeout with a clock of its own, and `Clock` may be slower or set back.
   template <class Clock>
   bool acquire_until(std::uint32_t holders, detail::c_timeout deadline) {
     const auto left = [&] { return deadline - detail::c_timeout{Clock::now().time_since_epoch()}; };
     do {
-      if (is_acquired(acquire(holders, detail::rounded_up(left()))))
+      const int status = acquire(holders, detail::rounded_up(left()));
+      // Another thread of the cycle may give up before this one.
+      if (status == PAXTOR_DEADLOCK)
+        std::this_thread::sleep_for(std::min(left(), detail::c_timeout{50}));
+      else if (is_acquired(status))
         return true;
     } while (left().count() > 0);
     return false;
@@ -312,6 +334,7 @@ private:
       const std::lock_guard guard{holdings_mutex_};
       holdings_.push_front({options.caller, request.value});
       request.value = 0;
+      ++detail::locks_of_this_thread;
     }
     return status;
   }
