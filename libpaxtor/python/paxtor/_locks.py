@@ -14,7 +14,7 @@ from collections.abc import Awaitable, Callable
 from types import FrameType
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from . import _c, _nesting, _waiting
+from . import _c, _children, _nesting, _waiting
 from ._errors import Invalid, checked
 from ._handles import Descriptor, OfThisProcess
 
@@ -171,7 +171,8 @@ class _BlockEnd:
         return self._prepare(lock, sys._getframe(1))
 
     def _prepare(self, lock: Lock, frame: FrameType) -> Callable[..., Any]:
-        held = lock._prepared[frame] = Held(lock._cluster)
+        held = Held(lock._cluster)
+        prepared = lock._prepared[frame] = weakref.ref(held)
         entered = lock._entered[-1:]
         if entered:
             held._handle.value = entered[0]._handle.value
@@ -179,7 +180,7 @@ class _BlockEnd:
 
         def finish(status: int) -> Awaitable[None] | None:
             ended = held
-            if lock._prepared.get(frame) is held:
+            if lock._prepared.get(frame) is prepared:
                 del lock._prepared[frame]
                 ended = entered[0] if entered else held
             lock._close_block(ended)
@@ -203,8 +204,8 @@ class Lock(OfThisProcess):
         self._keys = keys
         self._timeout_ms = timeout_ms
         self._options = options
-        self._prepared: dict[FrameType, Held] = {}
-        """By the frame of a `with` statement that is about to enter."""
+        self._prepared: dict[FrameType, weakref.ref[Held]] = {}
+        """By the frame of a `with` statement that is about to enter. Only its `__exit__` keeps each alive."""
         self._entered: list[Held] = []
         """The open blocks without such a statement, as of an ExitStack. Each is inside the one before."""
 
@@ -242,7 +243,7 @@ class Lock(OfThisProcess):
     # An interrupt may follow any call, so none stands between the end of `try` and the block.
     def __enter__(self) -> Held:
         frame, withdraw = sys._getframe(1), _c.library().start_release
-        prepared = self._prepared.pop(frame, None)
+        prepared = fetched() if (fetched := self._prepared.pop(frame, None)) else None
         held = prepared or Held(self._cluster)
         held._handle.value = 0
         try:
@@ -257,7 +258,7 @@ class Lock(OfThisProcess):
 
     async def __aenter__(self) -> Held:
         frame, withdraw = sys._getframe(1), _c.library().start_release
-        prepared = self._prepared.pop(frame, None)
+        prepared = fetched() if (fetched := self._prepared.pop(frame, None)) else None
         held = prepared or Held(self._cluster)
         held._handle.value = 0
         try:
@@ -327,12 +328,16 @@ class Lock(OfThisProcess):
                 options.outer_callers = _callers(outer)
             if blocked:
                 options.blocked_callers = _callers(blocked)
+        _children.pass_on_marks()
         held._is_released = False
         checked(_c.library().request(self._cluster._handle, self._keys[0], timeout_ms, options, held._handle))
         return outer
 
     def _note_entered(self, held: Held, outer: list[_nesting.Scope]) -> None:
         with _guard:
+            # Another thread's `__exit__` frees the key before it takes its block off the list.
+            while self._entered and _c.library().check(self._entered[-1]._handle) == _c.INVALID:
+                self._entered.pop()
             # Nothing would tell which of two such blocks ends.
             if self._entered and self._entered[-1]._scope not in outer:
                 raise Invalid("another block uses this Lock without a `with` statement, as through an ExitStack: call "

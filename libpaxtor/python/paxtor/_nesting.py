@@ -8,26 +8,48 @@ from __future__ import annotations
 
 import contextvars
 import itertools
+import opcode
 import weakref
+from collections.abc import Iterator
 from types import FrameType
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from asyncio import Task
 
 _ENTERS_FOR_ITS_CALLER = frozenset(("__enter__", "__aenter__", "enter_context", "enter_async_context"))
 _GENERATOR_FLAGS = 0x20 | 0x200  # CO_GENERATOR and CO_ASYNC_GENERATOR. The module inspect takes long to import.
+_CALL_WITH_STAR = opcode.opmap["CALL_FUNCTION_EX"]
 _numbers = itertools.count(1)
 
 
 class Scope:
     """A call of a function that has open blocks. Their locks keep it alive, and have its number as their caller."""
 
-    __slots__ = ("__weakref__", "frame", "number", "task")
+    __slots__ = ("__weakref__", "consumer", "frame", "number", "task")
 
-    def __init__(self, frame: FrameType, task: object) -> None:
+    def __init__(self, frame: FrameType, task: Task[object] | None) -> None:
         self.frame, self.task, self.number = frame, task, next(_numbers)
+        self.consumer: FrameType | None = None
+        """Of a generator: the function that took its items when the block began."""
 
 
 # The loop of a pool's thread stays on the stack when it has entered a `contextmanager` for a request. But such
 # pools give each request a context of its own.
 _scopes: contextvars.ContextVar[tuple[weakref.ref[Scope], ...]] = contextvars.ContextVar("paxtor", default=())
+# Each step of a generator may run in another task and context.
+_of_generators: weakref.WeakValueDictionary[FrameType, Scope] = weakref.WeakValueDictionary()
+
+
+def _stack(frame: FrameType | None) -> Iterator[FrameType]:
+    while frame is not None:
+        yield frame
+        frame = frame.f_back
+
+
+def _runs_a_job(frame: FrameType) -> bool:
+    """A pool or an event loop calls each job as `function(*arguments)`. Its jobs have nothing to do with each other."""
+    return frame.f_code.co_code[frame.f_lasti] == _CALL_WITH_STAR
 
 
 def _frame_with_block(frame: FrameType) -> FrameType:
@@ -39,28 +61,47 @@ def _frame_with_block(frame: FrameType) -> FrameType:
     return frame
 
 
-def enter(frame: FrameType, task: object) -> tuple[Scope, list[Scope], list[Scope]]:
+def _related(frame: FrameType, task: Task[object] | None, known: list[Scope]) -> tuple[list[Scope], list[Scope]]:
+    stack = list(_stack(frame))
+    first_of_task = task and getattr(task.get_coro(), "cr_frame", None)
+    in_task = stack[:stack.index(first_of_task) + 1] if first_of_task in stack else stack
+    outer = [scope for above in in_task if (scope := _of_generators.get(above))] if _of_generators else []
+    blocked = []
+    running, in_job = set(stack), None
+    for scope in reversed(known):
+        if scope.frame not in running:
+            # Its generator has yielded, or its function has returned. If the code that is to end it runs here, it
+            # cannot end while we wait. It lends nothing, because that code may have passed it on to another thread.
+            in_job = in_job or set(itertools.takewhile(lambda above: not _runs_a_job(above), stack))
+            if scope.task is task and (scope.consumer in running
+                                       or not in_job.isdisjoint(_stack(scope.consumer or scope.frame))):
+                blocked.append(scope)
+        elif scope in outer:
+            continue
+        elif scope.task is task:
+            outer.append(scope)
+        elif scope.task is None:  # It runs the event loop, whose tasks run side by side.
+            blocked.append(scope)
+    return outer, blocked
+
+
+def enter(frame: FrameType, task: Task[object] | None) -> tuple[Scope, list[Scope], list[Scope]]:
     """Returns the scope of a new block, those whose locks it may reenter, and those that it only holds up.
 
-    `frame` has called `__enter__`. The innermost scope comes first.
+    `frame` has called `__enter__`.
     """
     frame = _frame_with_block(frame)
     known = [scope for reference in _scopes.get() if (scope := reference()) is not None]
-    outer: list[Scope] = []
-    blocked: list[Scope] = []
-    if known:
-        stack = set()
-        above: FrameType | None = frame
-        while above is not None:
-            stack.add(above)
-            above = above.f_back
-        for scope in reversed(known):
-            if scope.frame in stack and scope.task is task:
-                outer.append(scope)
-            elif scope.frame in stack and scope.task is None:  # It runs the event loop, whose tasks run side by side.
-                blocked.append(scope)
-        if outer and outer[0].frame is frame:
-            return outer[0], outer, blocked
+    outer, blocked = _related(frame, task, known) if known or _of_generators else ([], [])
+    for scope in outer:
+        if scope.frame is frame:
+            return scope, outer, blocked
     own = Scope(frame, task)
+    if _runs_a_job(frame):
+        return own, outer, blocked
+    if frame.f_code.co_flags & _GENERATOR_FLAGS:
+        _of_generators[frame] = own
+        consumer = next((above for above in _stack(frame) if not above.f_code.co_flags & _GENERATOR_FLAGS), None)
+        own.consumer = None if consumer is None or _runs_a_job(consumer) else consumer
     _scopes.set(tuple([weakref.ref(scope) for scope in (*known, own)]))
     return own, outer, blocked

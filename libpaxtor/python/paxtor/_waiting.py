@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import math
 import os
@@ -50,9 +51,12 @@ class _Queue:
         self._waiters: dict[int, list[Any]] = {}
         self._numbers, self._count = (ctypes.c_uint64 * _READ_AT_ONCE)(), ctypes.c_uint32()
         checked(_c.library().open_queue(self.handle))
-        weakref.finalize(self, _c.library().release, self.handle).atexit = False
+        self._resources = contextlib.ExitStack()
+        self.close = weakref.finalize(self, self._resources.close)
+        self.close.atexit = False
+        self._resources.callback(_c.library().release, self.handle)
         self.descriptor = open_descriptor(self.handle)
-        weakref.finalize(self, os.close, self.descriptor).atexit = False
+        self._resources.callback(os.close, self.descriptor)
 
     def _take_waiters(self) -> list[Any]:
         checked(_c.library().read_queue(self.handle, self._numbers, _READ_AT_ONCE, self._count))
@@ -112,11 +116,11 @@ class GreenletQueue(_Queue):
             self._forget(number, event)
 
     def _run(self, process: int) -> None:
-        with selectors.DefaultSelector() as selector:
-            selector.register(self.descriptor, selectors.EVENT_READ)
-            while selector.select() is not None and os.getpid() == process:
-                for event in self._take_waiters():
-                    event.set()
+        selector = self._resources.enter_context(selectors.DefaultSelector())
+        selector.register(self.descriptor, selectors.EVENT_READ)
+        while selector.select() is not None and os.getpid() == process:
+            for event in self._take_waiters():
+                event.set()
 
 
 _loop_queues: weakref.WeakKeyDictionary[object, weakref.ref[LoopQueue]] = weakref.WeakKeyDictionary()
@@ -145,7 +149,12 @@ def greenlet_queue() -> GreenletQueue | None:
     if isinstance(select.select, types.BuiltinFunctionType):
         return None
     thread = threading.get_native_id()
-    return _greenlet_queues.get(thread) or _greenlet_queues.setdefault(thread, GreenletQueue())
+    if thread not in _greenlet_queues:
+        for other in list(_greenlet_queues):
+            if not os.path.exists(f"/proc/self/task/{other}") and (ended := _greenlet_queues.pop(other, None)):
+                ended.close()
+        _greenlet_queues.setdefault(thread, GreenletQueue())
+    return _greenlet_queues[thread]
 
 
 def wait(handle: ctypes.c_uint64, is_done: Callable[[int], bool], timeout: float | None) -> bool:

@@ -36,8 +36,10 @@ std::optional<failed> nested_locks::enter(const site& from, registry::acquire& r
       continue;
     const auto lender = holder_among(from.lenders, id);
     if (!lender.valid()) {
-      // A try waits for nobody, and may get another slot of a shared key.
-      if (request.mode == registry::acquire_mode::wait && holder_among(from.blocked, id).valid())
+      // A try waits for nobody. Only the cluster knows whether a shared key has another slot.
+      const auto holder = holder_among(from.blocked, id);
+      if (request.mode == registry::acquire_mode::wait && holder.valid()
+          && (request.co_holders == 0 || locks_.at(holder).co_holders == 0))
         return waits_for_itself(request, key, "release it first");
       added.keys.push_back({key, std::move(id), request.actor});
       continue;
@@ -59,8 +61,15 @@ std::optional<failed> nested_locks::enter(const site& from, registry::acquire& r
   }
   add_enclosing(from.lenders, request);
   add_enclosing(from.blocked, request);
+  // A caller may await several requests at once. But that of a blocked one could not take a grant.
+  std::erase_if(request.enclosing, [&](local_actor_id owner) {
+    const auto& other = locks_.at(owner);
+    return !other.is_held
+           && (other.caller == from.caller || std::ranges::count(from.blocked, other.caller) == 0);
+  });
   const auto is_bounded = [this](local_actor_id owner) {
-    return locks_.at(owner).kind == registry::ownership::bounded;
+    const auto& outer = locks_.at(owner);
+    return outer.is_held && outer.kind == registry::ownership::bounded;
   };
   added.is_inside_bounded = std::ranges::any_of(request.enclosing, is_bounded);
   request.keys.clear();
@@ -75,6 +84,7 @@ std::optional<failed> nested_locks::enter(const site& from, registry::acquire& r
     }
   }
   locks_.emplace(request.actor, std::move(added));
+  change_count(uses_, {from.caller, request.actor}, 1);
   return std::nullopt;
 }
 
@@ -82,6 +92,7 @@ granted nested_locks::on_granted(granted own) {
   auto& held = locks_.at(own.actor);
   held.is_held = true;
   held.grant = own.grant;
+  change_count(uses_, {held.caller, own.actor}, -1);
   count_claims(held, 1);
   granted whole{
     own.id, own.actor, own.grant, {}, own.keys.empty() ? registry::ownership::strict : held.kind};
@@ -110,6 +121,8 @@ std::vector<local_actor_id> nested_locks::leave(local_actor_id lock) {
   auto& left = found->second;
   if (left.is_held)
     count_claims(left, -1);
+  else
+    change_count(uses_, {left.caller, lock}, -1);
   std::vector<local_actor_id> ended;
   for (const auto& used : left.keys) {
     --key_of(used.owner, used.id).users;

@@ -10,6 +10,7 @@ import gc
 import importlib.util
 import itertools
 import math
+import multiprocessing.pool
 import os
 import pickle
 import select
@@ -206,6 +207,64 @@ class Locks(WithVoter):
         contextvars.copy_context().run(first.__enter__)
         self.assertRaises(paxtor.TimedOut, contextvars.copy_context().run, second.__enter__)
         first.__exit__(None, None, None)
+        with multiprocessing.pool.ThreadPool(1) as pool:
+            for _ in range(2):
+                first, second = (contextlib.contextmanager(block)(lock) for _ in range(2))
+                pool.apply(first.__enter__)
+                self.assertRaises(paxtor.TimedOut, pool.apply, second.__enter__)
+                pool.apply(first.__exit__, (None, None, None))
+
+    def test_a_thread_that_must_end_a_block_does_not_wait_for_it(self):
+        lock = self.join().lock("k", timeout=30)
+
+        def write(*_):
+            with lock:
+                pass
+
+        def open_in(stack):
+            stack.enter_context(lock)
+
+        for _ in block(lock):
+            self.assertRaises(paxtor.Deadlock, write)
+        with contextlib.ExitStack() as stack, self.assertRaises(paxtor.Deadlock):
+            open_in(stack)
+            write()
+
+    def test_a_generator_reenters_its_lock_wherever_it_is_resumed(self):
+        lock = self.join().lock("k", timeout=30)
+
+        def rows():
+            with lock as held:
+                yield held.token
+                with lock as inner:
+                    yield inner.token
+
+        async def more_rows():
+            async with lock as held:
+                yield held.token
+                async with lock as inner:
+                    yield inner.token
+
+        async def main():
+            with contextlib.closing(rows()) as stream:
+                self.assertEqual(len({await asyncio.to_thread(next, stream) for _ in range(2)}), 1)
+            async with contextlib.aclosing(more_rows()) as stream:
+                self.assertEqual(len({await asyncio.ensure_future(anext(stream)) for _ in range(2)}), 1)
+
+        asyncio.run(main())
+
+    def test_explicit_calls_of_enter_and_exit_pair_up(self):
+        cluster = self.join()
+        lock = cluster.lock("k", timeout=30)
+
+        def cycle(_):
+            self.assertTrue(hasattr(lock, "__exit__"))
+            lock.__enter__()
+            lock.__exit__(None, None, None)
+
+        with ThreadPoolExecutor(4) as pool:
+            list(pool.map(cycle, range(400)))
+        cluster.lock("k", timeout=0).acquire().release()
 
     def test_tasks_reenter_their_own_locks_only(self):
         cluster = self.join()
@@ -336,6 +395,27 @@ class Locks(WithVoter):
         asyncio.run(main())
         with lock:
             self.assertRaises(paxtor.Deadlock, asyncio.run, enter())
+
+        async def block_behind_a_waiter():
+            held = lock.acquire()
+            waiter = asyncio.create_task(enter())
+            await asyncio.to_thread(await_waiter, "k")
+            with self.assertRaises(paxtor.Deadlock):
+                await block_the_loop()
+            held.release()
+            await waiter
+
+        asyncio.run(block_behind_a_waiter())
+
+    def test_a_reader_may_run_an_event_loop_with_readers(self):
+        lock = self.join().lock("k", timeout=30, holders=paxtor.SHARED)
+
+        async def read():
+            async with lock as held:
+                return held.slots
+
+        with lock as held:
+            self.assertNotEqual(asyncio.run(read()), held.slots)
 
     def test_a_task_may_acquire_again_and_an_async_loop_ends_at_close(self):
         cluster = self.join()
@@ -520,6 +600,21 @@ class Processes(WithVoter):
                 with cluster.lock("k", timeout=30):
                     self.assertEqual([is_alive(pid) for pid in processes], [True, False, False])
 
+    def test_the_child_of_an_older_fork_server_dies_with_the_holder(self):
+        cluster = self.join()
+        with script("""
+            import multiprocessing, time
+            context, cluster = multiprocessing.get_context("forkserver"), paxtor.join()
+            context.Process(target=os.getpid).start()
+            with cluster.lock("k"):
+                work = "import os, time; print(os.getpid(), flush=True); time.sleep(60)"
+                context.Process(target=exec, args=(work, {})).start()
+                input()""") as child:
+            worker = child.line()
+            child.kill()
+            with cluster.lock("k", timeout=30):
+                self.assertFalse(is_alive(worker))
+
     def test_a_program_can_wait_for_all_its_children(self):
         with script("""
             with paxtor.join().lock("k"):
@@ -629,10 +724,14 @@ class Outage(WithVoter):
 
     def test_a_stopped_holder_and_the_children_of_a_lost_lock_are_killed(self):
         holder = """
+            import contextlib, resource
             from subprocess import Popen
             with paxtor.join(log_level="off").lock("{key}") as held:
                 child = Popen(["sleep", "1000"])
                 print(child.pid)
+                resource.setrlimit(resource.RLIMIT_NOFILE, (256, 256))
+                with contextlib.suppress(OSError):
+                    while os.dup(0): pass
                 held.wait_lost()
             print(child.wait())"""
         with script(holder.format(key="stopped")) as stopped, script(holder.format(key="cut off")) as cut_off:
