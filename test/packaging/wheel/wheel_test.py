@@ -33,9 +33,9 @@ assert ignored in (-signal.SIGPIPE, 128 + signal.SIGPIPE), "the command has inhe
 subprocess.Popen(["paxtor", "run", "--", "gunicorn", "--bind", "127.0.0.1:8000", "web_counter:app"])
 for _ in range(1200):
     try:
-        assert urllib.request.urlopen("http://127.0.0.1:8000").read() == b"1\\n"
+        assert urllib.request.urlopen("http://127.0.0.1:8000", timeout=60).read() == b"1\\n"
         break
-    except OSError:
+    except urllib.error.URLError:
         time.sleep(0.1)
 else:
     sys.exit("Gunicorn does not answer")
@@ -70,6 +70,8 @@ def try_in_slim_root(wheel, root, version):
         copy_into(slim, file)
     for example in ("web_counter.py", "test_import.py"):
         shutil.copy(ROOT / "examples" / example, slim / "app")
+    # With it, the workers of Gunicorn 25.1.0 may hang: https://github.com/benoitc/gunicorn/issues/3529
+    (slim / "app/gunicorn.conf.py").write_text("control_socket_disable = True\n")
     script = """ip link set lo up; mount --rbind /dev "$0/dev"; mount -t proc proc "$0/proc"; mount --bind "$1" "$0$1"
                 exec env -i PATH="$1/bin" "$(command -v unshare)" --root "$0" --wd /app "$1/bin/python" -c "$2" """
     run("unshare", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child", "sh", "-ec", script, slim,
