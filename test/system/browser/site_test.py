@@ -49,7 +49,7 @@ SEARCHES = {
     "outcome_unknown": "reference/errors",
     "simulator": "internals/simulator",
     "hello world": "start",
-    "python lock": "guide/threads",
+    "python lock": "guide/python",
     "lock without actors": "guide/threads",
     "fork": "guide/threads",
     "find_package version": "guide/integration",
