@@ -3,18 +3,15 @@
     gunicorn --workers 4 --threads 8 web_counter:app
 """
 
-import functools
 from collections.abc import Callable
 from pathlib import Path
 
 import paxtor
 
-# Each worker joins at its first call. The master must not, because a child of fork cannot use its node.
-cluster = functools.cache(paxtor.join)
-
 
 def count() -> int:
-    with cluster().lock("counter", timeout=10):
+    # Each worker joins at its first call. The master must not, because a child of fork cannot use its node.
+    with paxtor.default_cluster().lock("counter", timeout=10):
         file = Path("count.txt")
         number = int(file.read_text()) + 1 if file.exists() else 1
         file.with_suffix(".new").write_text(str(number))

@@ -14,6 +14,7 @@ import contextlib
 import ctypes
 import json
 import os
+import threading
 import time
 import weakref
 from collections.abc import Mapping, Sequence
@@ -26,7 +27,7 @@ from ._locks import Held, Lock
 from ._observer import Holder, Observer, Report
 
 __all__ = ["SHARED", "Busy", "Cluster", "Deadlock", "Error", "Forked", "Held", "Holder", "Invalid", "Key", "Lock",
-           "NotJoined", "Observer", "OwnershipLost", "Report", "TimedOut", "Unreachable", "join"]
+           "NotJoined", "Observer", "OwnershipLost", "Report", "TimedOut", "Unreachable", "default_cluster", "join"]
 
 Key: TypeAlias = str | int | float | Sequence[Any] | Mapping[str, Any]
 """Any JSON value. The string "42" and the number 42 are one lock."""
@@ -106,6 +107,8 @@ class Cluster(OfThisProcess):
             raise Invalid(f"a lock has at most {_MAX_KEYS} keys")
         if not 1 <= holders <= SHARED:
             raise Invalid(f"holders is {holders}: use 1 to {SHARED}")
+        if timeout is not None and not hasattr(timeout, "__float__"):
+            raise TypeError(f"timeout is {timeout!r}: write a number of seconds")
         if timeout is not None and timeout < 0:
             raise Invalid("timeout is negative: use None to wait forever, or 0 not to wait")
         if lock_delay < 0:
@@ -169,7 +172,8 @@ def _rest_of(timeout_ms: int, began: float) -> int:
     return timeout_ms if timeout_ms <= 0 else max(timeout_ms - int((time.monotonic() - began) * 1000), 1)
 
 
-def join(*, wait: float | None = 5, **options: str | int | bool | Sequence[str] | os.PathLike[str] | None) -> Cluster:
+def join(*, wait: float | None = 5,
+         **options: str | int | Sequence[str] | Mapping[str, str] | os.PathLike[str] | None) -> Cluster:
     """Starts a node in this process, which joins the cluster.
 
     It takes the node options, such as `ttl="5s"` or `alone=True`. Variables such as PAXTOR_VOTERS set the others,
@@ -189,6 +193,25 @@ def join(*, wait: float | None = 5, **options: str | int | bool | Sequence[str] 
         cluster.leave()
         raise
     return cluster
+
+
+_default: Cluster | None = None
+_default_guard = threading.RLock()
+
+
+def default_cluster() -> Cluster:
+    """The one node of all code in this process that calls this function. Variables such as PAXTOR_VOTERS configure it.
+
+    The first call joins, without waiting for the cluster. So does the first after it has left.
+    """
+    global _default
+    if (known := _default) and known._leave.alive:
+        return known
+    _log.start()  # Under gevent, this lets other greenlets run, which the guard may not keep out.
+    with _default_guard:
+        if not (_default and _default._leave.alive):
+            _default = join(wait=0)
+        return _default
 
 
 for _kind in (Held, Lock, Holder, Observer, Report):

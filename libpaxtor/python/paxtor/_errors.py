@@ -66,6 +66,10 @@ def checked(status: int) -> bool:
     """Returns False for PAXTOR_PENDING, and raises for an error."""
     if status <= _c.PENDING:
         return status == _c.OK
+    raise _error_of(status)  # As a variable, it would form a cycle with this frame, and keep its callers' objects.
+
+
+def _error_of(status: int) -> Error:
     error = _BY_CODE.get(status, Error)(_c.library().last_error().decode(errors="replace"))
     error.code = status
-    raise error
+    return error

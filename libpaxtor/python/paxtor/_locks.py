@@ -10,7 +10,7 @@ import sys
 import threading
 import warnings
 import weakref
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine, Generator
 from types import FrameType
 from typing import TYPE_CHECKING, Any, NoReturn
 
@@ -29,7 +29,7 @@ _OTHER_HABITS = {
     "reacquire": f"remove the call: {_NO_EXPIRY}",
 }
 
-# Guards `Lock._entered`. A signal handler may take a lock too.
+# Guards the lists of each Lock. A signal handler may take a lock too.
 _guard = threading.RLock()
 
 
@@ -41,6 +41,28 @@ def _renew_guard() -> None:
 os.register_at_fork(after_in_child=_renew_guard)
 
 
+# For each Held that is not released. A `__del__` would run for the others too, and could swallow an interrupt.
+_watched: dict[int, weakref.ref[Held]] = {}
+
+
+# At shutdown, the module's names may be gone.
+def _warn_if_held(number: int, handle: ctypes.c_uint64, _: object,
+                  is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
+    if is_finalizing():
+        return
+    _watched.pop(number, None)
+    # The program may still work under the lock, so a release here could make two holders.
+    if _c.library().check(handle) not in (_c.FORKED, _c.INVALID):
+        warnings.warn("a paxtor lock was dropped without release(), and stays held until the process ends",
+                      RuntimeWarning, stacklevel=2)
+
+
+def _caller() -> object:
+    """The current task, or else thread."""
+    loop = _waiting.running_loop()
+    return loop and sys.modules["asyncio"].current_task(loop) or threading.current_thread()
+
+
 class Held(OfThisProcess):
     """A granted lock. Any thread may use it and release it."""
 
@@ -48,22 +70,25 @@ class Held(OfThisProcess):
     """The fencing token: larger than that of every earlier holder."""
     slots: tuple[int, ...]
     """For each key, a number below `holders` that no other holder has."""
-    _is_released = True  # For __del__, if __init__ was interrupted.
     _descriptor: Descriptor | None = None
     _scope: _nesting.Scope | None = None
-    _acquired_from: weakref.ref[Lock] | None = None
+    _acquired_from: tuple[weakref.ref[Lock], object] | None = None
     _is_of_task = False
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._handle = ctypes.c_uint64()
 
-    # At shutdown, the module's names may be gone.
-    def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
-        # The program may still work under the lock, so a release here could make two holders.
-        if not (self._is_released or is_finalizing() or _c.library().check(self._handle) in (_c.FORKED, _c.INVALID)):
-            warnings.warn("a paxtor lock was dropped without release(), and stays held until the process ends",
-                          RuntimeWarning, stacklevel=2)
+    # For `with lock.acquire()` and `await lock.acquire()`, which would otherwise fail with the lock held.
+    def __enter__(self) -> Held:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self._release()
+
+    def __await__(self) -> Generator[None, None, Held]:
+        yield from ()
+        return self
 
     @property
     def valid(self) -> bool:
@@ -103,10 +128,14 @@ class Held(OfThisProcess):
         if (status := self._release()) > _c.PENDING and status != _c.FORKED:
             checked(status)
 
-    async def release_async(self) -> None:
-        """The same for asyncio. Cancelling it does not stop the release."""
-        if (status := await self._release_async()) != _c.FORKED:
+    def release_async(self) -> Coroutine[Any, Any, None]:
+        """The same for asyncio. The release begins with the call, so cancelling does not stop it."""
+        queue = _waiting.loop_queue() if _waiting.running_loop() else None
+        status = _c.library().start_release(self._handle, queue.handle) if queue else self._release()
+        self._forget()
+        if status > _c.PENDING and status != _c.FORKED:
             checked(status)
+        return self._finish_async(queue, status)
 
     def _release(self) -> int:
         """May be repeated."""
@@ -121,28 +150,26 @@ class Held(OfThisProcess):
         self._forget()
         return status
 
-    async def _release_async(self) -> int:
+    async def _release_async(self) -> None:
         queue = _waiting.loop_queue()
-        status: int = _c.library().start_release(self._handle, queue.handle)
-        await self._finish_async(queue, status)
-        return status
+        await self._finish_async(queue, _c.library().start_release(self._handle, queue.handle))
 
     def _finish_in(self, queue: _waiting.GreenletQueue | None, status: int) -> None:
         self._forget()
         if queue and status == _c.PENDING:
             queue.posted(self._handle.value)
 
-    async def _finish_async(self, queue: _waiting.LoopQueue, status: int) -> None:
+    async def _finish_async(self, queue: _waiting.LoopQueue | None, status: int) -> None:
         self._forget()
-        if status == _c.PENDING:
+        if queue and status == _c.PENDING:
             await queue.posted(self._handle.value)
 
     def _forget(self) -> None:
-        self._is_released = True
+        _watched.pop(id(self), None)
         if self._descriptor:
             self._descriptor.close()
-        if self._acquired_from and (lock := self._acquired_from()) and lock._acquired is self:
-            lock._acquired = None
+        if self._acquired_from and (lock := self._acquired_from[0]()):
+            lock._drop(self, self._acquired_from[1])
 
     def _read_grant(self, key_count: int) -> None:
         grant = _c.Grant(_c.GRANT_SIZE)
@@ -197,8 +224,6 @@ class _BlockEnd:
 class Lock(OfThisProcess):
     """What `Cluster.lock` returns. Each `with` or `acquire` is a new request, so threads and tasks may share it."""
 
-    _acquired: Held | None = None
-
     def __init__(self, cluster: Cluster, keys: list[bytes], timeout_ms: int, options: _c.LockOptions) -> None:
         self._cluster = cluster
         self._keys = keys
@@ -206,6 +231,8 @@ class Lock(OfThisProcess):
         self._options = options
         self._prepared: dict[FrameType, weakref.ref[Held]] = {}
         """By the frame of a `with` statement that is about to enter. Only its `__exit__` keeps each alive."""
+        self._acquired: dict[object, list[Held]] = {}
+        """What `acquire` has returned to each thread or task."""
         self._entered: list[Held] = []
         """The open blocks without such a statement, as of an ExitStack. Each is inside the one before."""
 
@@ -233,12 +260,12 @@ class Lock(OfThisProcess):
             raise
 
     def release(self) -> None:
-        """Releases what `acquire` has returned, as `threading.Lock` does."""
-        if self._options.holders > 1:
-            raise Invalid("this Lock can have several holders: write `held = lock.acquire()` and `held.release()`")
-        if (held := self._acquired) is None:
-            raise Invalid("this Lock is not acquired, and a `with` block releases by itself")
-        held.release()
+        """Releases what `acquire` has last returned to this thread or task."""
+        # Another's lock would be wrong after a failed `acquire`, as in a `finally`, or after a loss.
+        if not (mine := self._acquired.get(_caller())):
+            raise Invalid("this Lock is not acquired by this thread or task. To release it elsewhere, write `held = "
+                          "lock.acquire()` and `held.release()`. A `with` block releases by itself")
+        mine[-1].release()
 
     # An interrupt may follow any call, so none stands between the end of `try` and the block.
     def __enter__(self) -> Held:
@@ -284,9 +311,18 @@ class Lock(OfThisProcess):
             raise AttributeError(f"a paxtor.Lock has no attribute {name!r}" + (f": {advice}" if advice else ""))
 
     def _keep(self, held: Held) -> Held:
-        if self._options.holders == 1:
-            self._acquired, held._acquired_from = held, weakref.ref(self)
+        caller = _caller()
+        held._acquired_from = weakref.ref(self), caller
+        with _guard:
+            self._acquired.setdefault(caller, []).append(held)
         return held
+
+    def _drop(self, held: Held, caller: object) -> None:
+        with _guard:
+            if held in (mine := self._acquired.get(caller, [])):
+                mine.remove(held)
+                if not mine:
+                    del self._acquired[caller]
 
     def _acquire(self, held: Held, frame: FrameType | None) -> list[_nesting.Scope]:
         """`frame` has entered the block. It is None without a block. Returns as `_request`."""
@@ -329,7 +365,7 @@ class Lock(OfThisProcess):
             if blocked:
                 options.blocked_callers = _callers(blocked)
         _children.pass_on_marks()
-        held._is_released = False
+        _watched[id(held)] = weakref.ref(held, functools.partial(_warn_if_held, id(held), held._handle))
         checked(_c.library().request(self._cluster._handle, self._keys[0], timeout_ms, options, held._handle))
         return outer
 
@@ -345,7 +381,7 @@ class Lock(OfThisProcess):
             self._entered.append(held)
 
     def _close_block(self, held: Held) -> None:
-        held._is_released = True
+        _watched.pop(id(held), None)
         held._scope = None
         if self._entered:
             with _guard:

@@ -15,10 +15,11 @@ def pytest_configure() -> None:
 
 @pytest.fixture
 def paxtor_cluster(monkeypatch: pytest.MonkeyPatch) -> Iterator[Cluster]:
-    """A new cluster of one. Each `paxtor.join()` of the test gets another, so that none reaches a real cluster."""
+    """A new cluster of one, which `paxtor.default_cluster()` returns too. Each `paxtor.join()` gets another."""
     for name in [name for name in os.environ if name.startswith("PAXTOR_")]:
         monkeypatch.delenv(name)
     monkeypatch.setenv("PAXTOR_ALONE", "on")
     monkeypatch.setenv("PAXTOR_LOG_LEVEL", "error")
     with join(wait=None) as cluster:
+        monkeypatch.setattr("paxtor._default", cluster)
         yield cluster

@@ -51,12 +51,12 @@ class _Queue:
         self._waiters: dict[int, list[Any]] = {}
         self._numbers, self._count = (ctypes.c_uint64 * _READ_AT_ONCE)(), ctypes.c_uint32()
         checked(_c.library().open_queue(self.handle))
-        self._resources = contextlib.ExitStack()
-        self.close = weakref.finalize(self, self._resources.close)
+        resources = contextlib.ExitStack()
+        self.close = weakref.finalize(self, resources.close)
         self.close.atexit = False
-        self._resources.callback(_c.library().release, self.handle)
+        resources.callback(_c.library().release, self.handle)
         self.descriptor = open_descriptor(self.handle)
-        self._resources.callback(os.close, self.descriptor)
+        resources.callback(os.close, self.descriptor)
 
     def _take_waiters(self) -> list[Any]:
         checked(_c.library().read_queue(self.handle, self._numbers, _READ_AT_ONCE, self._count))
@@ -116,11 +116,11 @@ class GreenletQueue(_Queue):
             self._forget(number, event)
 
     def _run(self, process: int) -> None:
-        selector = self._resources.enter_context(selectors.DefaultSelector())
-        selector.register(self.descriptor, selectors.EVENT_READ)
-        while selector.select() is not None and os.getpid() == process:
-            for event in self._take_waiters():
-                event.set()
+        with selectors.DefaultSelector() as selector:
+            selector.register(self.descriptor, selectors.EVENT_READ)
+            while selector.select() is not None and os.getpid() == process:
+                for event in self._take_waiters():
+                    event.set()
 
 
 _loop_queues: weakref.WeakKeyDictionary[object, weakref.ref[LoopQueue]] = weakref.WeakKeyDictionary()

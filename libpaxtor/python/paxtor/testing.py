@@ -9,6 +9,6 @@ __all__ = ["lose_locks"]
 def lose_locks(cluster: Cluster) -> None:
     """Takes all its locks away at once, as a partition would, except strict ones. Their keys are free.
 
-    The process is not ended, and the cluster can lock again. Raises Invalid unless it has joined with `alone`.
+    No process is ended, and the cluster can lock again. Raises Invalid unless it has joined with `alone`.
     """
     checked(_c.library().lose_locks(cluster._handle))

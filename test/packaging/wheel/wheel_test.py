@@ -39,7 +39,9 @@ for _ in range(1200):
         time.sleep(0.1)
 else:
     sys.exit("Gunicorn does not answer")
-subprocess.run(["pytest", "-q", "test_import.py"], check=True)
+with open("test_web.py", "w") as file:
+    file.write("import paxtor\\ndef test_it(paxtor_cluster): assert paxtor.default_cluster() is paxtor_cluster")
+subprocess.run(["pytest", "-q"], check=True)
 """
 
 

@@ -49,7 +49,7 @@ def interrupt_at(step):
     steps = itertools.count()
 
     def profile(frame, event, _):
-        is_point = event == "c_return" or event == "call" and frame.f_code.co_name != "__del__"
+        is_point = event == "c_return" or event == "call" and frame.f_code.co_name != "_warn_if_held"
         if is_point and frame.f_globals["__name__"].startswith("paxtor") and next(steps) == step:
             raise KeyboardInterrupt
 
@@ -324,7 +324,17 @@ class Locks(WithVoter):
         lock.release()
         self.assert_free(cluster, "k")
         self.assertRaisesRegex(paxtor.Invalid, "not acquired", lock.release)
-        self.assertRaisesRegex(paxtor.Invalid, "held.release", cluster.lock("k", holders=2).release)
+        with lock.acquire() as held, ThreadPoolExecutor(1) as pool:
+            self.assertRaisesRegex(paxtor.Invalid, "held.release", pool.submit(lock.release).result)
+            self.assertTrue(held.valid)
+
+        async def cancel_the_release():
+            held = await lock.acquire()
+            asyncio.create_task(held.release_async()).cancel()
+
+        asyncio.run(cancel_the_release())
+        self.assert_free(cluster, "k")
+        self.assertRaisesRegex(TypeError, "number of seconds", cluster.lock, "k", timeout="5s")
         self.assertRaisesRegex(TypeError, "timeout=SECONDS", lock.acquire, blocking=False)
         self.assertRaisesRegex(TypeError, "timeout=10", cluster.lock, "k", 10)
         self.assertRaisesRegex(TypeError, "call it timeout", cluster.lock, "k", blocking_timeout=1)
@@ -335,6 +345,14 @@ class Locks(WithVoter):
         self.assertIn(str, typing.get_args(typing.get_type_hints(annotated)["key"]))
         with cluster.lock(range(2), types.MappingProxyType({"a": 1})):
             self.assert_taken(cluster, [0, 1])
+
+    def test_threads_share_the_default_cluster(self):
+        with ThreadPoolExecutor(8) as pool:
+            (cluster,) = set(pool.map(lambda _: paxtor.default_cluster(), range(64)))
+        with cluster:
+            self.assert_free(cluster, "k")
+        with paxtor.default_cluster() as later:
+            self.assert_free(later, "k")
 
     def test_the_log_goes_to_logging(self):
         with self.assertLogs("paxtor", "INFO") as logs:
