@@ -124,35 +124,47 @@ void embedded_node::join(const setup& given) {
   if (const auto plan = actors::make_plan(*chosen);
       plan && plan->may_change_name && counted::count > 1)
     chosen->name = actors::with_random_suffix(plan->options.name);
-  auto joined = paxtor::join(*system_, *chosen);
+  auto joined = try_to_join(*chosen);
   while (!joined) {
     const failure problem{joined.error()};
     const bool may_wait = problem.status == PAXTOR_TIMED_OUT && given.tries_again;
     if (!(may_wait ? given.tries_again(problem) : avoid_collision(joined.error(), *chosen)))
       throw failure{joined.error()};
     net::log(net::level::warn, "cannot join, and tries again", {{"why", problem.what()}});
-    joined = paxtor::join(*system_, *chosen);
+    joined = try_to_join(*chosen);
   }
   api_ = *joined;
 }
 
-bool embedded_node::avoid_collision(const caf::error& problem, node_options& chosen) const {
-  // The workers of a server share their variables. Only the first gets a name or a port from those.
+caf::expected<cluster> embedded_node::try_to_join(const node_options& chosen) const {
+  if (!may_be_shared(chosen, "name", chosen.name))
+    return paxtor::join(*system_, chosen);
+  // It does not wait for a running node to give up that name.
+  auto plan = *actors::make_plan(chosen);
+  plan.may_change_name = true;
+  auto joined = actors::module::of(*system_)->join(plan);
+  if (!joined)
+    return std::move(joined.error());
+  return cluster{std::move(*joined)};
+}
+
+bool embedded_node::may_be_shared(const node_options& chosen, const std::string& option,
+                                  const std::string& value) const {
   const auto plan = actors::make_plan(chosen);
-  if (!plan || plan->keeps_log() || !chosen.data_dir.empty())
-    return false;
-  const auto is_variable = [this](const std::string& option, const std::string& value) {
-    const char* text = std::getenv(("PAXTOR_" + ascii_upper(option)).c_str());
-    return !value.empty() && text != nullptr && value == trimmed(text) && !given_.contains(option);
-  };
-  if (code_of(problem) == errc::name_taken && is_variable("name", chosen.name)) {
+  const char* text = std::getenv(("PAXTOR_" + ascii_upper(option)).c_str());
+  return plan && !plan->keeps_log() && chosen.data_dir.empty() && !value.empty() && text != nullptr
+         && value == trimmed(text) && !given_.contains(option);
+}
+
+bool embedded_node::avoid_collision(const caf::error& problem, node_options& chosen) const {
+  if (code_of(problem) == errc::name_taken && may_be_shared(chosen, "name", chosen.name)) {
     chosen.name = actors::with_random_suffix(chosen.name);
     return true;
   }
   bool has_changed = false;
   for (auto [option, address] :
        {std::pair{"health", &chosen.health}, {"http", &chosen.http}, {"listen", &chosen.listen}})
-    if (code_of(problem) == errc::cannot_open && is_variable(option, *address)) {
+    if (code_of(problem) == errc::cannot_open && may_be_shared(chosen, option, *address)) {
       address->clear();
       has_changed = true;
     }

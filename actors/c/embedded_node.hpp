@@ -59,6 +59,10 @@ private:
   };
 
   void join(const setup& given);
+  [[nodiscard]] caf::expected<cluster> try_to_join(const node_options& chosen) const;
+  /// True if other workers of a server may have got this value from the same variable.
+  [[nodiscard]] bool may_be_shared(const node_options& chosen, const std::string& option,
+                                   const std::string& value) const;
   /// Returns false unless it has changed the options so that another attempt may succeed.
   [[nodiscard]] bool avoid_collision(const caf::error& problem, node_options& chosen) const;
   void serve_threads(guardian::child_marks& marks);

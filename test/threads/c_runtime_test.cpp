@@ -144,8 +144,8 @@ TEST_CASE("c: a node that has started to join keeps trying until the cluster is 
   CHECK(paxtor_wait(joining, patience_ms) == PAXTOR_UNREACHABLE);
   CHECK(last_error_has(address));
   CHECK(paxtor_release(joining) == PAXTOR_INVALID);
-  const node voter{
-    {options[0], "guardian=off", "name=v", "memory", "first_start", "log_level=off"}};
+  const node voter{{options[0], "listen=" + address, "guardian=off", "name=v", "memory",
+                    "first_start", "log_level=off"}};
   for (int waited = 0; waited < patience_ms && paxtor_check(joining) != PAXTOR_OK; waited += 10)
     ::poll(nullptr, 0, 10);
   CHECK(paxtor_acquire(joining, "k", patience_ms, nullptr, &lock) == PAXTOR_OK);
@@ -169,9 +169,9 @@ TEST_CASE("c: nodes that share a name or a port through their variables all join
     return thrown_by([&] { const node member{cluster.options(own)}; });
   };
   const node first{cluster.options({})};
-  CHECK(join({}) == PAXTOR_OK);
+  CHECK(join({"join_timeout=1h"}) == PAXTOR_OK);
   CHECK(join({"health=" + address}) == PAXTOR_CANNOT_OPEN);
-  CHECK(join({"name=worker"}) == PAXTOR_NAME_TAKEN);
+  CHECK(join({"name=worker", "join_timeout=20s"}) == PAXTOR_NAME_TAKEN);
   ::unsetenv("PAXTOR_HEALTH");
   ::unsetenv("PAXTOR_NAME");
 }

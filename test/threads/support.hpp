@@ -43,14 +43,15 @@ struct two_nodes {
 
   /// A holder has an eighth of the ttl to release, also under a sanitizer.
   [[nodiscard]] std::vector<std::string> options(std::vector<std::string> own) const {
-    own.insert(own.end(), {"voters=v=" + address, "ttl=12s", "guardian=off", "log_level=error",
-                           "join_timeout=2min"});
+    own.insert(own.begin(), {"voters=v=" + address, "ttl=12s", "guardian=off", "log_level=error",
+                             "join_timeout=2min"});
     return own;
   }
 
   std::string address = free_address();
   node voter{options({"name=v", "listen=" + address, "memory", "first_start"})};
-  node client{options({"name=client"})};
+  /// Its leave waits so long for the release of a strict lock if the voter is gone.
+  node client{options({"name=client", "join_timeout=20s"})};
 };
 
 inline bool is_readable(int descriptor, int timeout_ms = 0) {
