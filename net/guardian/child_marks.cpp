@@ -132,7 +132,7 @@ bool kill_marked(std::uint64_t first, std::uint64_t last, int spared) {
 void remove_mark(int pidfd) {
   const rlimit none{RLIM_INFINITY, RLIM_INFINITY};
   if (const auto pid = pid_behind(pidfd); pid > 0)
-    ::prlimit(pid, RLIMIT_LOCKS, &none, nullptr);
+    ::prlimit(static_cast<pid_t>(pid), RLIMIT_LOCKS, &none, nullptr);
 }
 
 } // namespace paxtor::guardian

@@ -4,6 +4,7 @@
 #include <system_error>
 
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "net/transport/descriptors.hpp"
@@ -13,6 +14,9 @@ namespace paxtor::guardian {
 namespace {
 
 int new_page_file() {
+  // Beyond this limit, `ftruncate` would end the process with a signal.
+  if (rlimit size{}; ::getrlimit(RLIMIT_FSIZE, &size) == 0 && size.rlim_cur < sizeof(lease_page))
+    throw std::system_error{EFBIG, std::generic_category(), "raise the limit 'ulimit -f' above 0"};
   net::channel file{net::above_standard(::memfd_create("paxtor-lease", MFD_CLOEXEC))};
   if (file.fd() < 0 || ::ftruncate(file.fd(), sizeof(lease_page)) != 0)
     throw std::system_error{errno, std::generic_category(), "memfd_create"};
