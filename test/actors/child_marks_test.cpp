@@ -1,9 +1,14 @@
 #include "net/guardian/child_marks.hpp"
 
 #include <array>
+#include <csignal>
+#include <string>
+#include <thread>
 
 #include <doctest/doctest.h>
+#include <fcntl.h>
 #include <poll.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -91,6 +96,31 @@ TEST_CASE("F10: the processes that were started between two marks are killed, an
   const sleeper later;
   CHECK(guardian::kill_marked(first, last, -1));
   CHECK(later.lives());
+}
+
+TEST_CASE("F10: a marked process is killed also if its first thread has ended") {
+  if (!guardian::child_marks::are_possible()) {
+    MESSAGE("skipped: the hard limit of file locks is set");
+    return;
+  }
+  guardian::child_marks marks;
+  const auto mark = marks.advance();
+  const pid_t child = ::fork();
+  REQUIRE(child >= 0);
+  if (child == 0) {
+    std::thread{[] { ::sleep(120); }}.detach();
+    ::syscall(SYS_exit, 0);
+  }
+  (void)marks.advance();
+  const auto status_file = "/proc/" + std::to_string(child) + "/status";
+  while (guardian::read_file_at(AT_FDCWD, status_file.c_str()).find("\nState:\tZ")
+         == std::string::npos)
+    ::poll(nullptr, 0, 1);
+  CHECK_FALSE(guardian::kill_marked(mark, mark, -1));
+  ::kill(child, SIGTERM);
+  int status = 0;
+  REQUIRE(::waitpid(child, &status, 0) == child);
+  CHECK(WTERMSIG(status) == SIGKILL);
 }
 
 } // namespace child_marks_test

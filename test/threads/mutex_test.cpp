@@ -116,6 +116,15 @@ TEST_CASE("mutex: try_lock_until waits until the time of its own clock") {
   CHECK(slow_clock::now() >= deadline);
 }
 
+TEST_CASE("mutex: a timed lock that would close a cycle gives up only at its deadline") {
+  const node member{alone()};
+  mutex table{member, "table"};
+  const std::shared_lock reading{table};
+  const auto deadline = std::chrono::steady_clock::now() + 200ms;
+  CHECK_FALSE(table.try_lock_until(deadline));
+  CHECK(std::chrono::steady_clock::now() >= deadline);
+}
+
 TEST_CASE("mutex: timeouts pass, and the longest ones do not overflow") {
   const node member{alone()};
   mutex door{member, "k"};

@@ -113,6 +113,28 @@ TEST_CASE("R24: the loss of the lease ends the wait of a release") {
   CHECK(x.news().returned == owners{first});
 }
 
+TEST_CASE("R24: releases that return out of order leave no deadline behind") {
+  awaited_releases x;
+  x.add({}, first, ownership::bounded, true);
+  x.add({}, second, ownership::bounded, true);
+  x.on_received(second);
+  x.on_received(first);
+  CHECK_FALSE(x.next_wake());
+  x.tick(time_point{} + awaited_releases::longest_wait);
+  CHECK_FALSE(x.is_overdue());
+}
+
+TEST_CASE("R24: the next session's releases wait again, though one of the last was overdue") {
+  awaited_releases x;
+  const auto later = time_point{} + awaited_releases::longest_wait;
+  x.add({}, first, ownership::bounded, true);
+  x.tick(later);
+  REQUIRE(x.is_overdue());
+  x.on_session_lost();
+  x.add(later, second, ownership::bounded, true);
+  CHECK(x.take_news().returned == owners{first});
+}
+
 TEST_CASE("a request that times out tells whether the cluster had queued it") {
   world x{1};
   x.join_all();

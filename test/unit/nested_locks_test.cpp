@@ -20,7 +20,7 @@ namespace {
 ids ids_of(const callers& numbers) {
   ids result;
   for (const auto number : numbers)
-    result.push_back(local_actor_id{number});
+    result.emplace_back(number);
   return result;
 }
 
@@ -135,6 +135,37 @@ TEST_CASE("R25: a request names the latest 64 of its caller's owners") {
   CHECK(x.take(request_of(101, {"k1"}), {7}).grant == token{1});
 }
 
+TEST_CASE("R25: the cluster decides whether a blocked caller's request or slot is in the way") {
+  nest locks;
+  auto waiting = request_of(1, {"a"});
+  REQUIRE_FALSE(locks.enter({7}, waiting));
+  const auto enclosing_of = [&](std::uint64_t caller, const callers& blocked) {
+    auto next = request_of(2, {"a"});
+    next.co_holders = 3;
+    REQUIRE_FALSE(locks.enter({caller, callers{caller}, blocked}, next));
+    (void)locks.end(2);
+    return next.enclosing;
+  };
+  CHECK(enclosing_of(8, {7}) == ids_of({1}));
+  CHECK(enclosing_of(7, {7}).empty());
+  CHECK(enclosing_of(8, {}).empty());
+  (void)locks.end(1);
+  CHECK(locks.empty());
+  auto reading = request_of(3, {"a"});
+  reading.co_holders = 3;
+  (void)locks.take(reading, {7});
+  CHECK(enclosing_of(8, {7}) == ids_of({3}));
+  CHECK(locks.refusal(request_of(4, {"a"}), {}, {7}) == errc::deadlock);
+}
+
+TEST_CASE("R25: a reader does not wait for the exclusive lock of a blocked caller") {
+  nest x;
+  x.take(request_of(1, {"a"}), {7});
+  auto reader = request_of(2, {"a"});
+  reader.co_holders = 3;
+  CHECK(x.refusal(reader, {}, {7}) == errc::deadlock);
+}
+
 TEST_CASE("R3: the cluster sees a deadlock between nested locks, also from an image") {
   registry::test::world x;
   const auto a = x.join("a");
@@ -153,6 +184,32 @@ TEST_CASE("R3: the cluster sees a deadlock between nested locks, also from an im
   CHECK(x.lock(b, 3, {"x"}).code == status::queued);
   x.exit(a, 2);
   CHECK(lock_inside(x, b, 4, "x", {1}) == status::queued);
+}
+
+TEST_CASE("R3: a long cycle is seen that passes through the outermost of several locks") {
+  registry::test::world x;
+  const auto a = x.join("a");
+  // So many that the backward search would end first, if it missed an enclosing owner.
+  constexpr std::uint64_t threads = 20;
+  for (std::uint64_t own = 1; own <= threads; ++own) {
+    x.lock(a, own, {"outer" + std::to_string(own)});
+    x.lock(a, 100 + own, {"inner" + std::to_string(own)});
+  }
+  for (std::uint64_t own = 1; own <= threads; ++own) {
+    const auto wanted = "outer" + std::to_string(own % threads + 1);
+    CHECK(lock_inside(x, a, 200 + own, wanted, {100 + own, own})
+          == (own < threads ? status::queued : status::deadlock));
+  }
+}
+
+TEST_CASE("R3: an enclosing owner that has ended closes no cycle while it is reaped") {
+  registry::test::world x;
+  x.apply(registry::reap{1});
+  const auto a = x.join("a");
+  x.lock(a, 1, {"x", "y", "z"});
+  x.exit(a, 1);
+  REQUIRE(x.reg.has_to_reap());
+  CHECK(lock_inside(x, a, 2, "y", {1}) == status::queued);
 }
 
 TEST_CASE("R3: threads that nest locks at random are refused exactly when they would hang") {

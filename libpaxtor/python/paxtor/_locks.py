@@ -350,7 +350,7 @@ class Lock(OfThisProcess):
         outer: list[_nesting.Scope] = []
         if frame is not None:
             loop = _waiting.running_loop()
-            task = loop and sys.modules["asyncio"].current_task(loop)
+            task = sys.modules["asyncio"].current_task(loop) if loop else None
             held._scope, outer, blocked = _nesting.enter(frame, task)
             if task:
                 of_tasks = _waiting.loop_queue(loop).scopes

@@ -12,7 +12,7 @@ import opcode
 import weakref
 from collections.abc import Iterator
 from types import FrameType
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from asyncio import Task
@@ -63,7 +63,7 @@ def _frame_with_block(frame: FrameType) -> FrameType:
 
 def _related(frame: FrameType, task: Task[object] | None, known: list[Scope]) -> tuple[list[Scope], list[Scope]]:
     stack = list(_stack(frame))
-    first_of_task = task and getattr(task.get_coro(), "cr_frame", None)
+    first_of_task: Any = getattr(task.get_coro(), "cr_frame", None) if task else None
     in_task = stack[:stack.index(first_of_task) + 1] if first_of_task in stack else stack
     outer = [scope for above in in_task if (scope := _of_generators.get(above))] if _of_generators else []
     blocked = []

@@ -36,10 +36,11 @@ std::optional<failed> nested_locks::enter(const site& from, registry::acquire& r
       continue;
     const auto lender = holder_among(from.lenders, id);
     if (!lender.valid()) {
-      // A try waits for nobody. Only the cluster knows whether a shared key has another slot.
+      // A try waits for nobody. Only the cluster knows whether another caller leaves a slot free.
       const auto holder = holder_among(from.blocked, id);
       if (request.mode == registry::acquire_mode::wait && holder.valid()
-          && (request.co_holders == 0 || locks_.at(holder).co_holders == 0))
+          && (request.co_holders == 0 || locks_.at(holder).co_holders == 0
+              || locks_.at(holder).caller == from.caller))
         return waits_for_itself(request, key, "release it first");
       added.keys.push_back({key, std::move(id), request.actor});
       continue;

@@ -123,7 +123,7 @@ class Locks(WithVoter):
         self.assertEqual((held.valid, held.time_left, held.wait_lost()), (False, 0, True))
         self.assertRaises(paxtor.Invalid, held.check)
         self.assertRaises(paxtor.Invalid, held.release)
-        self.assertLessEqual(descriptors(), before)
+        eventually(lambda: descriptors() <= before, "the lock's descriptors are closed")
         with cluster.lock("k", strict=True, timeout=math.inf) as held:
             self.assertEqual(held.time_left, math.inf)
             held.release()
@@ -354,6 +354,15 @@ class Locks(WithVoter):
         with paxtor.default_cluster() as later:
             self.assert_free(later, "k")
 
+    def test_a_stale_release_does_not_make_a_lock_forget_its_next_holder(self):
+        lock = self.join().lock("k", timeout=30)
+        earlier = lock.acquire()
+        earlier.release()
+        later = lock.acquire()
+        self.assertRaises(paxtor.Invalid, earlier.release)
+        lock.release()
+        self.assertFalse(later.valid)
+
     def test_the_log_goes_to_logging(self):
         with self.assertLogs("paxtor", "INFO") as logs:
             self.join(log_level="info")
@@ -449,6 +458,31 @@ class Locks(WithVoter):
 
         asyncio.run(main())
 
+    def test_a_task_that_is_cancelled_as_its_news_arrives_holds_up_no_other(self):
+        cluster = self.join()
+
+        async def main():
+            held = cluster.lock("k").acquire()
+            cancelled, other = (asyncio.create_task(held.lost()) for _ in range(2))
+            await asyncio.sleep(0)
+            held.release()
+            select.select([paxtor._waiting.loop_queue().descriptor], [], [], PATIENCE)
+            # The loop's next turn runs this, then reads the queue, and only later resumes the task.
+            asyncio.get_running_loop().call_soon(cancelled.cancel)
+            await asyncio.wait_for(other, 30)
+
+        asyncio.run(main())
+
+    def test_a_timeout_that_the_join_has_used_up_is_no_try(self):
+        self.addCleanup(self.join().lock("k").acquire().release)
+        self.voter.send_signal(signal.SIGSTOP)
+        cluster = paxtor.join(wait=0)
+        self.addCleanup(cluster.leave)
+        self.voter.send_signal(signal.SIGCONT)
+        # Each look at the clock finds that a minute has passed.
+        with mock.patch("paxtor.time", monotonic=itertools.count(step=60).__next__):
+            self.assertRaises(paxtor.TimedOut, cluster.lock("k", timeout=30).acquire)
+
     def test_misuse_raises(self):
         cluster = self.join()
         for keys, options in [([b"bytes"], {}), ([math.nan], {}), (["k" * 5000], {}), (["k"], {"note": "a\0b"}),
@@ -532,7 +566,7 @@ class Locks(WithVoter):
                         break
                 self.assertFalse(lost.done())
             await asyncio.wait_for(lost, PATIENCE)
-            self.assertLessEqual(descriptors(), before)
+            eventually(lambda: descriptors() <= before, "no descriptor is left")
 
         asyncio.run(main())
         self.assertEqual(len(tokens), 600)
@@ -632,6 +666,25 @@ class Processes(WithVoter):
             child.kill()
             with cluster.lock("k", timeout=30):
                 self.assertFalse(is_alive(worker))
+
+    def test_the_child_of_a_fork_server_does_not_begin_after_the_holders_death(self):
+        with script("""
+            import pickle
+            if os.fork() == 0:
+                with paxtor.join().lock("k"):
+                    print(pickle.dumps(paxtor._children._Mark()).hex())
+                    os._exit(0)
+            os.wait()
+            try:
+                pickle.loads(bytes.fromhex(input()))
+                print("began")
+            except ProcessLookupError:
+                print("refused")""") as child:
+            mark = child.line()
+            # The guardian has looked for marked processes by now.
+            self.assert_free(self.join(), "k")
+            child.stdin.write(f"{mark}\n".encode())
+            self.assertEqual(child.line(), "refused")
 
     def test_a_program_can_wait_for_all_its_children(self):
         with script("""
