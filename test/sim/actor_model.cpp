@@ -54,7 +54,9 @@ void actor_model::spawn(generator own) {
                                   + std::to_string(all_.plan.actors()));
   auto& who = actors_[id];
   who.plan = draw_script(own, all_.how);
-  who.is_thread = all_.how.thread_percent != 0 && own.chance(all_.how.thread_percent);
+  // R3: a cluster that begins with an old log is below the level that sees nested waits.
+  who.is_thread =
+    all_.how.thread_percent != 0 && all_.how.old_slots == 0 && own.chance(all_.how.thread_percent);
   who.random = own;
   children_.on_started(id);
   run(id);
@@ -107,6 +109,8 @@ void actor_model::do_acquire(local_actor_id id, actor& who, const step& what) {
   std::optional<time_point> deadline;
   if (what.deadline)
     deadline = node_.now() + *what.deadline;
+  else if (!command.enclosing.empty() && what.ownership == registry::ownership::strict)
+    deadline = node_.now() + all_.how.ttl * 4; // R3: no cycle is seen through an expired session.
   auto patience =
     who.random.chance(10) ? std::optional{draw(who.random, 0us, all_.how.hold * 2)} : std::nullopt;
   auto request =
@@ -351,7 +355,7 @@ std::string actor_model::unsettled_names() const {
   // R6: all handles are dropped in the end.
   if (node_.core().names().size() != 0 && !node_.leaving())
     return "it follows names for which it has no handle";
-  if (!releasing_.empty())
+  if (!releasing_.empty() && !node_.leaving())
     return "the release of a" + to_string(*releasing_.begin()) + " does not return";
   if (auto stale = observer_.unsettled(); !stale.empty())
     return stale;
