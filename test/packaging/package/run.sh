@@ -77,8 +77,9 @@ export GUARDIAN=$root/usr/bin/paxtor-guardian
 paxtor lock door --voters "a=$address" -- timeout 20 sh -c \
   'until readlink /proc/[0-9]*/exe | grep -qxF "$GUARDIAN"; do sleep 0.05; done' || fail "paxtor lock ended with $?"
 
-# The Python package finds the library, and that finds the guardian.
-PYTHONPATH=$root/usr/lib/python3/dist-packages PAXTOR_VOTERS=a=$address python3 -c '
+# The loader would find the library in the real root. The library finds the guardian.
+LD_LIBRARY_PATH=$(dirname "$(find "$root/usr" -name libpaxtor_c.so.1)") \
+  PYTHONPATH=$root/usr/lib/python3/dist-packages PAXTOR_VOTERS=a=$address python3 -c '
 import paxtor
 with paxtor.join() as cluster, cluster.lock("door") as held:
     assert held.valid' || fail "Python took no lock"

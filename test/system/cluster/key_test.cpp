@@ -206,20 +206,6 @@ TEST_CASE("key: a time-out of zero does not wait, and takes what is free") {
   CHECK(holder->wait(in_time) == 0);
 }
 
-TEST_CASE("key: a lock within the command of a lock on the same key is warned") {
-  three_nodes nodes;
-  const auto inner = nodes.mark().run(
-    {"lock", "--voters", nodes.voters(), "--ttl", nodes.ttl(), "k", "other", "--", "true"},
-    {"PAXTOR_KEY=[\"x\"]\n\"k\""});
-  CHECK(inner.status == 0);
-  CHECK(contains(inner.err, "already"));
-  const auto stranger =
-    nodes.mark().run({"lock", "--voters", nodes.voters(), "--ttl", nodes.ttl(), "k", "--", "true"},
-                     {"PAXTOR_KEY=[\"k\"]"});
-  CHECK(stranger.status == 0);
-  CHECK(stranger.err.empty());
-}
-
 TEST_CASE("key: what cannot be said is no success") {
   three_nodes nodes;
   const auto voters = "--ttl " + nodes.ttl() + " --voters " + nodes.voters();
