@@ -1,12 +1,15 @@
 #!/usr/bin/python3
 """Measures the locks without actors, with three voters that sync every change. README.md has the method.
 
-Usage: threads.py BUILD [--blocks N] [--kills N] [--dir FOLDER]
-It runs Debian's Python, because the comparison needs the packages python3-etcd3 and etcd-server.
+Usage: threads.py BUILD [--blocks N] [--rounds N] [--kills N] [--dir FOLDER]
+It runs Debian's Python, because the comparisons need the packages python3-etcd3, etcd-server, python3-redis and
+redis-server.
 """
 
 import argparse
+import asyncio
 import ctypes
+import functools
 import importlib
 import importlib.util
 import os
@@ -18,6 +21,7 @@ import sys
 import tempfile
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -28,7 +32,8 @@ from harness import ROOT, Child, await_waiter, eventually, run, use_build  # noq
 sys.path.insert(0, str(ROOT / "libpaxtor/python"))
 import paxtor  # noqa: E402
 
-LOCKS_IN_BLOCK = 100
+SECONDS_IN_ROUND = 1.5
+MANY = 64
 
 
 def free_addresses(count):
@@ -70,15 +75,67 @@ def start_etcd(stack, work):
     return etcd3.client(*eventually(leader, "etcd has a leader")[0].removeprefix("http://").split(":"))
 
 
-def time_block(make_lock):
-    """Returns the milliseconds until each grant, and until each release has returned."""
-    times = []
-    for _ in range(LOCKS_IN_BLOCK):
-        begun = time.perf_counter()
-        with make_lock():
-            granted = time.perf_counter()
-        times.append((1000 * (granted - begun), 1000 * (time.perf_counter() - begun)))
-    return times
+def start_redis(stack):
+    """One server, which neither replicates nor syncs."""
+    redis = importlib.import_module("redis")
+    host, port = free_addresses(1)[0].split(":")
+    stack.enter_context(Child("redis-server", "--bind", host, "--port", port, "--save", "", "--loglevel", "warning"))
+    client = redis.Redis(host, int(port))
+
+    def answers():
+        try:
+            return client.ping()
+        except redis.ConnectionError:
+            return False
+
+    eventually(answers, "Redis answers")
+    return client
+
+
+def rate_of_threads(lock, count):
+    """Locks and releases a second, with a key for each thread."""
+    begun = time.perf_counter()
+
+    def cycles(number):
+        done = 0
+        while time.perf_counter() < begun + SECONDS_IN_ROUND:
+            with lock(f"thread{number}"):
+                done += 1
+        return done
+
+    with ThreadPoolExecutor(count) as pool:
+        return sum(pool.map(cycles, range(count))) / (time.perf_counter() - begun)
+
+
+async def rate_of_tasks(lock, count):
+    begun = time.perf_counter()
+
+    async def cycles(number):
+        done = 0
+        while time.perf_counter() < begun + SECONDS_IN_ROUND:
+            async with lock(f"task{number}"):
+                done += 1
+        return done
+
+    return sum(await asyncio.gather(*map(cycles, range(count)))) / (time.perf_counter() - begun)
+
+
+def compare_with_actors(build, blocks, callers):
+    rows = [line.split() for line in run(build / "test/paxtor-threads-bench", str(blocks), str(callers)).splitlines()]
+    for side in ("actor", "thread"):
+        wait, rate = (p50([float(row[column]) for row in rows if row[0] == side]) for column in (1, 2))
+        print(f"{callers} {side}(s): {rate:.0f}/s, p50 until a grant {wait / 1000:.2f} ms", flush=True)
+
+
+def compare_with_peers(cluster, peers, rounds):
+    for count in (1, MANY):
+        sides = {name: functools.partial(rate_of_threads, lock, count)
+                 for name, lock in {"Paxtor": cluster.lock, **peers}.items()}
+        sides["Paxtor with asyncio"] = lambda count=count: asyncio.run(rate_of_tasks(cluster.lock, count))
+        measured = [[measure() for measure in sides.values()] for _ in range(rounds)]
+        medians = map(statistics.median, zip(*measured, strict=True))
+        figures = ", ".join(f"{name} {rate:.0f}/s" for name, rate in zip(sides, medians, strict=True))
+        print(f"Python, {count} at once: {figures}", flush=True)
 
 
 def time_takeover(cluster):
@@ -107,7 +164,8 @@ def p50(times):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=Path)
-    parser.add_argument("--blocks", type=int, default=30, help=f"of {LOCKS_IN_BLOCK} locks, for each side")
+    parser.add_argument("--blocks", type=int, default=30, help="of 100 locks, for one thread and for one actor")
+    parser.add_argument("--rounds", type=int, default=5, help="of each other load")
     parser.add_argument("--kills", type=int, default=15)
     parser.add_argument("--dir", default="/var/tmp", help="on the disk that the voters use")
     given = parser.parse_args()
@@ -117,31 +175,24 @@ def main():
     with ExitStack() as stack:
         work = stack.enter_context(tempfile.TemporaryDirectory(prefix="paxtor-threads-", dir=given.dir))
         start_voters(stack, work)
-        lines = run(given.build / "test/paxtor-threads-bench", str(given.blocks)).splitlines()
-        actor, thread = (p50([float(line.split()[1]) / 1000 for line in lines if line.startswith(side)])
-                         for side in ("actor", "thread"))
-        print(f"One lock, p50: actor {actor:.2f} ms, thread {thread:.2f} ms: {thread / actor:.2f} times as long")
+        compare_with_actors(given.build, given.blocks, 1)
+        compare_with_actors(given.build, given.rounds, 256)
 
         cluster = stack.enter_context(paxtor.join())
         takeovers = [time_takeover(cluster) for _ in range(given.kills)]
         print(f"Python holder killed, until the next grant: p50 {statistics.median(takeovers):.1f} ms, "
               f"longest {max(takeovers):.1f} ms")
 
-        sides = {"Paxtor": lambda: cluster.lock("python")}
+        peers = {}
         if shutil.which("etcd") and importlib.util.find_spec("etcd3"):
-            etcd = stack.enter_context(start_etcd(stack, work))
-            sides["etcd"] = lambda: etcd.lock("python")
+            peers["etcd"] = stack.enter_context(start_etcd(stack, work)).lock
         else:
             print("No comparison with etcd: install etcd-server and python3-etcd3")
-        times = {side: [] for side in sides}
-        for _ in range(given.blocks):
-            for side, make_lock in sides.items():
-                times[side] += time_block(make_lock)
-        for column, title in enumerate(("One lock", "Lock and release")):
-            medians = {side: p50([row[column] for row in rows]) for side, rows in times.items()}
-            ratio = f": {medians['etcd'] / medians['Paxtor']:.2f} times as quick" if "etcd" in medians else ""
-            figures = ", ".join(f"{side} {ms:.2f} ms" for side, ms in medians.items())
-            print(f"{title} from Python, p50: {figures}{ratio}")
+        if shutil.which("redis-server") and importlib.util.find_spec("redis"):
+            peers["Redis"] = functools.partial(stack.enter_context(start_redis(stack)).lock, timeout=10)
+        else:
+            print("No comparison with Redis: install redis-server and python3-redis")
+        compare_with_peers(cluster, peers, given.rounds)
 
 
 if __name__ == "__main__":
