@@ -301,6 +301,7 @@ TEST_CASE("guardian: takes other addresses, and ends if it is told nonsense firs
   std::string why;
   auto other = guardian_child::start(PAXTOR_GUARDIAN, why);
   REQUIRE(other);
+  REQUIRE(eventually(in_time, [&] { return other->receive(why) && other->has_forked(); }));
   CHECK(other->send("{}", {}));
   CHECK(other->end() == exited_well);
   CHECK_FALSE(guardian_child::start("/no/such/program", why));
