@@ -95,7 +95,7 @@ void embedded_node::serve_threads(guardian::child_marks& marks) {
     const std::lock_guard guard{mutex_};
     locks_ = std::make_shared<thread_locks>(std::move(parts));
   }
-  caf::anon_send(node.agent(), actors::attach_threads{locks_});
+  caf::anon_send(node.agent(), actors::attach_thread_port{locks_});
 }
 
 void embedded_node::join(const setup& given) {

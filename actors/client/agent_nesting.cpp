@@ -51,7 +51,7 @@ caf::error agent_actor::nest(const detail::call_body& call, registry::acquire& r
         known != owners_.end() && known->second.granted && id != request.actor.value
         && enclosing.size() < registry::max_enclosing_owners
         && std::ranges::count(enclosing, local_actor_id{id}) == 0)
-      enclosing.push_back(local_actor_id{id});
+      enclosing.emplace_back(id);
   return {};
 }
 

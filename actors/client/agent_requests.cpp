@@ -90,7 +90,7 @@ caf::message_handler agent_actor::requests() {
       input turn{this};
       return on_call(turn.now, {content_of_request(request), cluster_request_patience});
     },
-    [this](const attach_threads& threads) { threads_.port = threads.port; },
+    [this](const attach_thread_port& threads) { threads_.port = threads.port; },
     [this](thread_orders_atom) {
       input turn{this};
       take_thread_orders(turn.now);

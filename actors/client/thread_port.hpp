@@ -54,7 +54,7 @@ public:
 };
 
 /// To the agent, once, before the first order.
-struct attach_threads {
+struct attach_thread_port {
   std::shared_ptr<thread_port> port;
 };
 
@@ -63,4 +63,4 @@ using thread_orders_atom = detail::atom<"pxThreads">;
 
 } // namespace paxtor::actors
 
-PAXTOR_MESSAGE_TYPE(paxtor::actors::attach_threads)
+PAXTOR_MESSAGE_TYPE(paxtor::actors::attach_thread_port)
