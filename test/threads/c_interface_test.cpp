@@ -91,8 +91,8 @@ TEST_CASE("c: a descriptor that is first opened after the news is readable") {
   const node member{alone()};
   const auto lock = acquire(member, "k");
   paxtor_handle refused = 0;
-  REQUIRE(paxtor_request(member.native_handle(), "k", 1, nullptr, &refused) == PAXTOR_OK);
-  CHECK(paxtor_wait(refused, patience_ms) == PAXTOR_TIMED_OUT);
+  REQUIRE(paxtor_request(member.native_handle(), "k", 0, nullptr, &refused) == PAXTOR_OK);
+  CHECK(paxtor_wait(refused, patience_ms) == PAXTOR_BUSY);
   const int descriptor = descriptor_of(refused);
   CHECK(is_readable(descriptor));
   ::close(descriptor);
