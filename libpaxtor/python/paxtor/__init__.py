@@ -13,6 +13,7 @@ from __future__ import annotations
 import contextlib
 import ctypes
 import json
+import operator
 import os
 import threading
 import time
@@ -65,13 +66,14 @@ def _plain(value: object) -> object:
 
 
 _encode = json.JSONEncoder(allow_nan=False, sort_keys=True, default=_plain).encode
+_quote = json.encoder.encode_basestring_ascii
 
 
 def _key(key: Key) -> bytes:
     try:
         if isinstance(key, (str, Sequence)) and len(key) > _MAX_KEY_BYTES:
             raise ValueError(f"it has more than {_MAX_KEY_BYTES} bytes, so use a hash of it")
-        return _encode(key).encode()
+        return (_quote(key) if isinstance(key, str) else _encode(key)).encode()
     except RecursionError:
         raise Invalid("a key has at most 32 levels") from None
     except (TypeError, ValueError) as problem:
@@ -113,16 +115,10 @@ class Cluster(OfThisProcess):
             raise Invalid("timeout is negative: use None to wait forever, or 0 not to wait")
         if lock_delay < 0:
             raise Invalid("lock_delay is negative: use 0 to 10 minutes")
-        keys = [_key(key)]
-        options = _c.LockOptions(_c.OPTIONS_SIZE, _c.JSON_KEYS | (_c.STRICT if strict else 0), holders)
-        if lock_delay:
-            options.lock_delay_ms = _waiting.milliseconds(lock_delay)
-        if note:
-            options.note = _text(note)
-        if more_keys:
-            keys += map(_key, more_keys)
-            options.more_keys = (ctypes.c_char_p * len(keys))(*keys[1:])
-        return Lock(self, keys, _waiting.milliseconds(timeout), options)
+        others_in_c = (ctypes.c_char_p * (len(more_keys) + 1))(*map(_key, more_keys)) if more_keys else None
+        terms = (_c.JSON_KEYS | (_c.STRICT if strict else 0), operator.index(holders),
+                 _waiting.milliseconds(lock_delay) if lock_delay else 0, _text(note) if note else None, others_in_c)
+        return Lock(self, _key(key), 1 + len(more_keys), _waiting.milliseconds(timeout), terms)
 
     def observe(self, key: Key) -> Observer:
         """Reports who holds the key."""

@@ -21,6 +21,9 @@ from ._handles import Descriptor, OfThisProcess
 if TYPE_CHECKING:
     from . import Cluster
 
+    # The flags, holders, lock delay, note and further keys of `_c.LockOptions`.
+    _Terms = tuple[int, int, int, bytes | None, ctypes.Array[ctypes.c_char_p] | None]
+
 _NO_EXPIRY = "a lock stays valid for as long as its process is alive and reaches the cluster"
 _OTHER_HABITS = {
     "locked": "use `held.valid` for your own lock, or cluster.observe(key) for any holder",
@@ -41,7 +44,8 @@ def _renew_guard() -> None:
 os.register_at_fork(after_in_child=_renew_guard)
 
 
-# For each Held that is not released. A `__del__` would run for the others too, and could swallow an interrupt.
+# For each Held that is not released, unless a `with` statement will do that.
+# A `__del__` would run for the others too, and could swallow an interrupt.
 _watched: dict[int, weakref.ref[Held]] = {}
 
 
@@ -74,6 +78,8 @@ class Held(OfThisProcess):
     _scope: _nesting.Scope | None = None
     _acquired_from: tuple[weakref.ref[Lock], object] | None = None
     _is_of_task = False
+    _queue: _waiting.LoopQueue | None = None
+    """Set by an `async with` statement, which has looked it up already."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -164,6 +170,9 @@ class Held(OfThisProcess):
         if queue and status == _c.PENDING:
             await queue.posted(self._handle.value)
 
+    def _watch(self) -> None:
+        _watched[id(self)] = weakref.ref(self, functools.partial(_warn_if_held, id(self), self._handle))
+
     def _forget(self) -> None:
         _watched.pop(id(self), None)
         if self._descriptor:
@@ -172,12 +181,13 @@ class Held(OfThisProcess):
             lock._drop(self, self._acquired_from[1])
 
     def _read_grant(self, key_count: int) -> None:
-        grant = _c.Grant(_c.GRANT_SIZE)
-        slots = []
+        grant, read = _c.Grant(_c.GRANT_SIZE), _c.library().read_grant
+        slots: tuple[int, ...] = ()
         for index in range(key_count):
-            checked(_c.library().read_grant(self._handle, index, grant))
-            slots.append(grant.slot)
-        self.token, self.slots = grant.token, tuple(slots)
+            if status := read(self._handle, index, grant):
+                checked(status)
+            slots += (grant.slot,)
+        self.token, self.slots = grant.token, slots
 
 
 class _BlockEnd:
@@ -203,7 +213,11 @@ class _BlockEnd:
         entered = lock._entered[-1:]
         if entered:
             held._handle.value = entered[0]._handle.value
-        queue = _waiting.loop_queue() if self._is_async else _waiting.greenlet_queue()
+        queue: _waiting.LoopQueue | _waiting.GreenletQueue | None
+        if self._is_async:
+            queue = held._queue = _waiting.loop_queue()
+        else:
+            queue = _waiting.greenlet_queue()
 
         def finish(status: int) -> Awaitable[None] | None:
             ended = held
@@ -212,7 +226,10 @@ class _BlockEnd:
                 ended = entered[0] if entered else held
             lock._close_block(ended)
             if isinstance(queue, _waiting.LoopQueue):
-                return ended._finish_async(queue, status)
+                if status != _c.PENDING:
+                    return ended._finish_async(queue, status)
+                ended._forget()
+                return queue.expect(ended._handle.value)
             ended._finish_in(queue, status)
             return None
 
@@ -224,11 +241,12 @@ class _BlockEnd:
 class Lock(OfThisProcess):
     """What `Cluster.lock` returns. Each `with` or `acquire` is a new request, so threads and tasks may share it."""
 
-    def __init__(self, cluster: Cluster, keys: list[bytes], timeout_ms: int, options: _c.LockOptions) -> None:
+    def __init__(self, cluster: Cluster, key: bytes, key_count: int, timeout_ms: int, terms: _Terms) -> None:
         self._cluster = cluster
-        self._keys = keys
+        self._key = key
+        self._key_count = key_count
         self._timeout_ms = timeout_ms
-        self._options = options
+        self._terms = terms
         self._prepared: dict[FrameType, weakref.ref[Held]] = {}
         """By the frame of a `with` statement that is about to enter. Only its `__exit__` keeps each alive."""
         self._acquired: dict[object, list[Held]] = {}
@@ -311,6 +329,7 @@ class Lock(OfThisProcess):
             raise AttributeError(f"a paxtor.Lock has no attribute {name!r}" + (f": {advice}" if advice else ""))
 
     def _keep(self, held: Held) -> Held:
+        held._watch()
         caller = _caller()
         held._acquired_from = weakref.ref(self), caller
         with _guard:
@@ -327,46 +346,53 @@ class Lock(OfThisProcess):
     def _acquire(self, held: Held, frame: FrameType | None) -> list[_nesting.Scope]:
         """`frame` has entered the block. It is None without a block. Returns as `_request`."""
         timeout_ms = self._timeout_ms if self._cluster._has_joined else self._cluster._await_join(self._timeout_ms)
-        outer = self._request(held, timeout_ms, frame)
+        loop = _waiting.running_loop() if frame else None
+        outer = self._request(held, timeout_ms, frame, loop and _waiting.loop_queue(loop))
         _waiting.wait(held._handle, lambda ms: checked(_c.library().wait(held._handle, ms)), None)
-        held._read_grant(len(self._keys))
+        held._read_grant(self._key_count)
         return outer
 
     async def _acquire_async(self, held: Held, frame: FrameType | None) -> list[_nesting.Scope]:
         held._is_of_task = True
-        queue = _waiting.loop_queue()
+        library, handle, queue = _c.library(), held._handle, held._queue or _waiting.loop_queue()
         timeout_ms = self._timeout_ms
         if not self._cluster._has_joined:
             timeout_ms = await self._cluster._await_join_async(timeout_ms)
-        outer = self._request(held, timeout_ms, frame)
-        while not checked(_c.library().poll(held._handle, 0)):
-            await queue.news(held._handle)
-        held._read_grant(len(self._keys))
+        outer = self._request(held, timeout_ms, frame, queue)
+        # Only a lock inside another one can have its keys already. After a cancellation, the withdrawal is the news.
+        status = library.poll(handle, 0) if outer else _c.PENDING
+        while status == _c.PENDING:
+            if library.notify(handle, queue.handle) == _c.OK:
+                await queue.expect(handle.value)
+            status = library.poll(handle, 0)
+        if status:
+            checked(status)
+        held._read_grant(self._key_count)
         return outer
 
-    def _request(self, held: Held, timeout_ms: int, frame: FrameType | None) -> list[_nesting.Scope]:
-        """Returns the scopes whose locks it may reenter."""
-        options = self._options
+    def _request(self, held: Held, timeout_ms: int, frame: FrameType | None,
+                 queue: _waiting.LoopQueue | None) -> list[_nesting.Scope]:
+        """`queue` is that of the running loop. Returns the scopes whose locks it may reenter."""
+        flags, holders, delay_ms, note, more_keys = self._terms
+        caller = 0
         outer: list[_nesting.Scope] = []
+        blocked = outer
         if frame is not None:
-            loop = _waiting.running_loop()
-            task = sys.modules["asyncio"].current_task(loop) if loop else None
+            task = sys.modules["asyncio"].current_task(queue.loop) if queue else None
             held._scope, outer, blocked = _nesting.enter(frame, task)
-            if task:
-                of_tasks = _waiting.loop_queue(loop).scopes
+            if queue and task:
                 if not held._is_of_task:
-                    blocked += [scope for scope in of_tasks if scope.task is not task]
-                of_tasks.add(held._scope)
-            options = _c.LockOptions.from_buffer_copy(options)
-            options.flags |= _c.REENTRANT
-            options.caller = held._scope.number
-            if outer:
-                options.outer_callers = _callers(outer)
-            if blocked:
-                options.blocked_callers = _callers(blocked)
+                    blocked += [scope for known in list(queue.scopes) if (scope := known()) and scope.task is not task]
+                queue.scopes.add(weakref.ref(held._scope, queue.scopes.discard))
+            flags, caller = flags | _c.REENTRANT, held._scope.number
+        options = _c.LockOptions(_c.OPTIONS_SIZE, flags, holders, delay_ms, caller)
+        if note or more_keys:
+            options.note, options.more_keys = note, more_keys
+        if outer or blocked:
+            options.outer_callers, options.blocked_callers = _callers(outer), _callers(blocked)
         _children.pass_on_marks()
-        _watched[id(held)] = weakref.ref(held, functools.partial(_warn_if_held, id(held), held._handle))
-        checked(_c.library().request(self._cluster._handle, self._keys[0], timeout_ms, options, held._handle))
+        if status := _c.library().request(self._cluster._handle, self._key, timeout_ms, options, held._handle):
+            checked(status)
         return outer
 
     def _note_entered(self, held: Held, outer: list[_nesting.Scope]) -> None:
@@ -379,11 +405,12 @@ class Lock(OfThisProcess):
                 raise Invalid("another block uses this Lock without a `with` statement, as through an ExitStack: call "
                               "cluster.lock(...) for each block")
             self._entered.append(held)
+        held._watch()
 
     def _close_block(self, held: Held) -> None:
-        _watched.pop(id(held), None)
         held._scope = None
         if self._entered:
+            _watched.pop(id(held), None)
             with _guard:
                 if held in self._entered:
                     self._entered.remove(held)

@@ -91,7 +91,7 @@ def enter(frame: FrameType, task: Task[object] | None) -> tuple[Scope, list[Scop
     `frame` has called `__enter__`.
     """
     frame = _frame_with_block(frame)
-    known = [scope for reference in _scopes.get() if (scope := reference()) is not None]
+    known = [*filter(None, map(weakref.ref.__call__, _scopes.get()))]
     outer, blocked = _related(frame, task, known) if known or _of_generators else ([], [])
     for scope in outer:
         if scope.frame is frame:
@@ -103,5 +103,5 @@ def enter(frame: FrameType, task: Task[object] | None) -> tuple[Scope, list[Scop
         _of_generators[frame] = own
         consumer = next((above for above in _stack(frame) if not above.f_code.co_flags & _GENERATOR_FLAGS), None)
         own.consumer = None if consumer is None or _runs_a_job(consumer) else consumer
-    _scopes.set(tuple([weakref.ref(scope) for scope in (*known, own)]))
+    _scopes.set((*map(weakref.ref, known), weakref.ref(own)))
     return own, outer, blocked

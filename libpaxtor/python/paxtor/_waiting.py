@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import functools
 import math
 import os
 import select
@@ -60,7 +61,8 @@ class _Queue:
 
     def _take_waiters(self) -> list[Any]:
         checked(_c.library().read_queue(self.handle, self._numbers, _READ_AT_ONCE, self._count))
-        return [waiter for number in self._numbers[:self._count.value] for waiter in self._waiters.pop(number, ())]
+        take = self._waiters.pop
+        return [waiter for number in self._numbers[:self._count.value] for waiter in take(number, ())]
 
     def _forget(self, number: int, waiter: object) -> None:
         if waiter in (others := self._waiters.get(number, [])):
@@ -74,15 +76,21 @@ class LoopQueue(_Queue):
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         super().__init__()
-        self.scopes: weakref.WeakSet[Scope] = weakref.WeakSet()
+        self.scopes: set[weakref.ref[Scope]] = set()
         """Of the loop's tasks. A wait that blocks the loop holds up all of them."""
+        self.loop = loop
         self._new_future = loop.create_future
         loop.add_reader(self.descriptor, self._wake)
 
-    async def posted(self, number: int) -> None:
-        """Waits until the library has put this number into the queue."""
+    def expect(self, number: int) -> asyncio.Future[None]:
+        """Done when the library has put this number into the queue. Until then it stays here, also if cancelled."""
         future = self._new_future()
         self._waiters.setdefault(number, []).append(future)
+        return future
+
+    async def posted(self, number: int) -> None:
+        """As `expect`, for a number that may never come."""
+        future = self.expect(number)
         try:
             await future
         except BaseException:
@@ -123,7 +131,8 @@ class GreenletQueue(_Queue):
                     event.set()
 
 
-_loop_queues: weakref.WeakKeyDictionary[object, weakref.ref[LoopQueue]] = weakref.WeakKeyDictionary()
+# By the id of the loop, which its queue keeps alive.
+_loop_queues: dict[int, weakref.ref[LoopQueue]] = {}
 _greenlet_queues: dict[int, GreenletQueue] = {}
 os.register_at_fork(after_in_child=_loop_queues.clear)
 os.register_at_fork(after_in_child=_greenlet_queues.clear)
@@ -138,9 +147,9 @@ def running_loop() -> asyncio.AbstractEventLoop | None:
 def loop_queue(loop: asyncio.AbstractEventLoop | None = None) -> LoopQueue:
     if (loop := loop or running_loop()) is None:
         raise Invalid("no event loop of asyncio runs here: use `with`, or call it through asyncio.run")
-    if (known := _loop_queues.get(loop)) is None or (queue := known()) is None:
+    if (known := _loop_queues.get(id(loop))) is None or (queue := known()) is None:
         queue = LoopQueue(loop)
-        _loop_queues[loop] = weakref.ref(queue)
+        _loop_queues[id(loop)] = weakref.ref(queue, functools.partial(_loop_queues.pop, id(loop)))
     return queue
 
 
