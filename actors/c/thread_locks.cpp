@@ -175,7 +175,13 @@ void thread_locks::give_up(lock_handle& lock) {
     forget_holder(lock);
   if (!lock.is_nested_)
     return end_owner(lock.owner_, lock);
-  for (const auto owner : nested_.leave(lock.owner_))
+  auto left = nested_.leave(lock.owner_);
+  for (auto& unused : left.keys)
+    if (const auto lender = find(unused.lender)) {
+      const auto held_as = expect_report(unused.release, *lender, lock);
+      order(actors::thread_key_release{std::move(unused), held_as});
+    }
+  for (const auto owner : left.owners)
     end_owner(owner, lock);
 }
 
@@ -191,25 +197,24 @@ void thread_locks::lose_all() {
 }
 
 void thread_locks::end_owner(local_actor_id owner, lock_handle& released) {
-  const auto found = locks_.find(owner.value);
-  if (found == locks_.end())
-    return; // The agent has ended.
-  auto& ended = *found->second;
-  const bool is_strict = ended.owner_kind_ == registry::ownership::strict;
-  const bool was_held = ended.is_owner_ && ended.is_held_ && !has_agent_ended_;
+  // It is missing if the agent has ended.
+  if (const auto ended = locks_.extract(owner.value); ended && ended.mapped()->is_owner_)
+    order(actors::thread_release{owner, expect_report(owner, *ended.mapped(), released)});
+}
+
+std::optional<registry::ownership>
+thread_locks::expect_report(local_actor_id id, const lock_handle& owner, lock_handle& released) {
+  if (!owner.is_held_ || has_agent_ended_)
+    return std::nullopt;
+  const bool is_strict = owner.owner_kind_ == registry::ownership::strict;
+  unstored_releases_ += is_strict ? 1 : 0;
   // Its holder may have other locks, which it must release before the lease ends.
-  const bool is_awaited = was_held && released.is_held_ && awaits_releases_ && lease().valid();
-  if (ended.is_owner_)
-    order(actors::thread_release{owner, is_awaited || (was_held && is_strict)
-                                          ? std::optional{ended.owner_kind_}
-                                          : std::nullopt});
-  unstored_releases_ += was_held && is_strict ? 1 : 0;
+  const bool is_awaited = released.is_held_ && awaits_releases_ && lease().valid();
   if (is_awaited) {
-    ended.ended_by_ = std::static_pointer_cast<lock_handle>(released.shared_from_this());
+    releases_.emplace(id.value, std::static_pointer_cast<lock_handle>(released.shared_from_this()));
     ++released.open_releases_;
-  } else {
-    locks_.erase(found);
   }
+  return is_awaited || is_strict ? std::optional{owner.owner_kind_} : std::nullopt;
 }
 
 void thread_locks::forget_holder(const lock_handle& lock) {
@@ -298,8 +303,11 @@ void thread_locks::on_news(actors::thread_news& news) {
   unstored_releases_ -= news.releases.stored.size();
   if (news.is_lease_lost || has_agent_ended_)
     on_lease_lost();
-  while (has_agent_ended_ && !locks_.empty())
-    on_returned(local_actor_id{locks_.begin()->first}, woken);
+  if (has_agent_ended_) {
+    locks_.clear();
+    while (!releases_.empty())
+      on_returned(local_actor_id{releases_.begin()->first}, woken);
+  }
   if (!news.releases.stored.empty() || has_agent_ended_)
     stored_.notify_all();
   if (!has_agent_ended_)
@@ -325,8 +333,8 @@ void thread_locks::on_granted(lock_handle& lock, session::granted grant, session
 }
 
 void thread_locks::on_returned(local_actor_id owner, woken_handles& woken) {
-  const auto ended = locks_.extract(owner.value);
-  auto released = ended ? std::move(ended.mapped()->ended_by_) : nullptr;
+  const auto report = releases_.extract(owner.value);
+  auto released = report ? std::move(report.mapped()) : nullptr;
   if (!released || --released->open_releases_ > 0)
     return;
   if (const auto queue = std::move(released->release_queue_))

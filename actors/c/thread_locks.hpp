@@ -68,9 +68,7 @@ private:
   bool is_owner_ = false;
   bool is_held_ = false;
   bool is_given_up_ = false;
-  /// The release that waits for the end of this owner.
-  std::shared_ptr<lock_handle> ended_by_;
-  /// The owners whose end this lock's release waits for.
+  /// How many reports to the cluster this lock's release waits for.
   std::size_t open_releases_ = 0;
   std::shared_ptr<queue_handle> release_queue_;
 };
@@ -126,6 +124,9 @@ private:
   void on_returned(local_actor_id owner, woken_handles& woken);
   void on_lease_lost();
   void end_owner(local_actor_id owner, lock_handle& released);
+  /// Lets `released` wait for the report of this id, if it should. Returns the order's `held_as`.
+  std::optional<registry::ownership> expect_report(local_actor_id id, const lock_handle& owner,
+                                                   lock_handle& released);
   void forget_holder(const lock_handle& lock);
   void publish_marks();
   void kill_children_of_lost_locks();
@@ -133,8 +134,10 @@ private:
   parts parts_;
   std::vector<actors::thread_order> orders_;
   bool must_ring_ = false;
-  /// By owner, from the request until the release has returned.
+  /// By owner, from the request until its end.
   std::unordered_map<std::uint64_t, std::shared_ptr<lock_handle>> locks_;
+  /// The releases that wait, by the id of each of their reports.
+  std::unordered_map<std::uint64_t, std::shared_ptr<lock_handle>> releases_;
   session::nested_locks nested_;
   bool awaits_releases_ = true;
   bool has_agent_ended_ = false;

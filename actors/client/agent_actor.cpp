@@ -610,7 +610,10 @@ void agent_actor::owner_down(time_point now, const caf::down_msg& what) {
   observers_.erase(id);
   node_->observers().stop(id);
   node_->followers().stop(now, id);
-  for (const auto ended : nested_.leave(local_actor_id{id})) {
+  auto left = nested_.leave(local_actor_id{id});
+  for (auto& unused : left.keys)
+    agent().release_keys(now, std::move(unused), std::nullopt);
+  for (const auto ended : left.owners) {
     setup_.dog->keys().remove_locks(ended);
     agent().owner_exited(now, ended, what.reason ? describe(what.reason) : std::string{});
   }

@@ -194,6 +194,7 @@ private:
   void take_thread_orders(time_point now);
   void carry_out(time_point now, thread_request& request);
   void carry_out(time_point now, const thread_release& release);
+  void carry_out(time_point now, thread_key_release& release);
   /// False: the request is not a thread's.
   [[nodiscard]] bool complete_for_thread(const session::granted& outcome);
   [[nodiscard]] bool complete_for_thread(const session::failed& outcome);

@@ -50,8 +50,8 @@ caf::error agent_actor::nest(const detail::call_body& call, registry::acquire& r
     if (const auto known = owners_.find(id);
         known != owners_.end() && known->second.granted && id != request.actor.value
         && enclosing.size() < registry::max_enclosing_owners
-        && std::ranges::count(enclosing, local_actor_id{id}) == 0)
-      enclosing.emplace_back(id);
+        && std::ranges::count(enclosing, local_actor_id{id}, &owner_id::actor) == 0)
+      enclosing.push_back({{}, local_actor_id{id}});
   return {};
 }
 

@@ -34,6 +34,10 @@ void agent_actor::carry_out(time_point now, const thread_release& release) {
     agent().owner_exited(now, release.owner, {});
 }
 
+void agent_actor::carry_out(time_point now, thread_key_release& release) {
+  agent().release_keys(now, std::move(release.unused), release.held_as);
+}
+
 bool agent_actor::complete_for_thread(const session::granted& outcome) {
   const auto request = threads_.requests.extract(outcome.id.value);
   if (!request)

@@ -29,7 +29,13 @@ struct thread_release {
   std::optional<registry::ownership> held_as;
 };
 
-using thread_order = std::variant<thread_request, thread_release>;
+struct thread_key_release {
+  session::unused_keys unused;
+  /// As in `thread_release`.
+  std::optional<registry::ownership> held_as;
+};
+
+using thread_order = std::variant<thread_request, thread_release, thread_key_release>;
 
 struct thread_news {
   std::vector<std::pair<session::granted, session_id>> grants;

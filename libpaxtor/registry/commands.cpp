@@ -245,6 +245,10 @@ struct validator {
   }
 
   bool operator()(const owner_exited& x) const {
+    if (x.keys.size() > (x.lender.valid() ? max_keys_per_acquire : 0))
+      return refuse(why, "an owner's end frees at most 64 keys of a lender");
+    if (!std::ranges::all_of(x.keys, [this](const term& key) { return check_term(key, why); }))
+      return false;
     return check_origin(x.from, why) && check_actor(x.actor, why) && check_text(x.reason, why)
            && (x.owner_session.valid() || refuse(why, "an owner without its session"));
   }
@@ -523,6 +527,14 @@ void own_by(command& cmd, local_actor_id actor) {
         x.own_by(actor);
     },
     cmd);
+}
+
+std::vector<owner_id> acquire::enclosing_owners() const {
+  auto owners = enclosing;
+  for (auto& outer : owners)
+    if (!outer.session.valid())
+      outer.session = from.session;
+  return owners;
 }
 
 std::uint64_t most_ended(const command& what) {

@@ -227,13 +227,16 @@ struct acquire {
   std::uint32_t co_holders = 0;
   /// R14: how long the keys stay taken if the owner ends with its session.
   std::uint64_t delay_ms = 0;
-  /// R3: owners of the same session that cannot end while this request waits.
-  std::vector<local_actor_id> enclosing{};
+  /// R3: owners that cannot end while this request waits. Each is of this session, unless it names
+  /// the lost one in which it holds strict locks.
+  std::vector<owner_id> enclosing{};
   [[nodiscard]] std::uint64_t level() const {
     if (!enclosing.empty())
       return nested_locks_level;
     return co_holders != 0 || delay_ms != 0 ? shared_locks_level : 0;
   }
+  /// `enclosing`, each with its session.
+  [[nodiscard]] std::vector<owner_id> enclosing_owners() const;
   [[nodiscard]] local_actor_id owning_actor() const { return actor; }
   void own_by(local_actor_id caller) { actor = caller; }
   void fields(auto& archive) {
@@ -260,8 +263,13 @@ struct owner_exited {
   std::string reason;
   /// R14: its node has stopped it, so its lock delays run. Only a node that uses delays sets this.
   bool stopped = false;
+  /// R25: `actor` stands for these keys of `lender`, which keeps its others.
+  local_actor_id lender{};
+  std::vector<term> keys{};
+  [[nodiscard]] std::uint64_t level() const { return lender.valid() ? nested_locks_level : 0; }
   void fields(auto& archive) {
-    archive(from, owner_session, actor, reason, unless_default{stopped});
+    archive(from, owner_session, actor, reason, unless_default{stopped}, unless_default{lender},
+            unless_default{keys});
   }
 };
 

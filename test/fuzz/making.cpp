@@ -406,6 +406,10 @@ command make_command(reader& in) {
       what.actor = make_actor(in);
       what.reason = in.text(8);
       what.stopped = what.reason.size() % 2 == 1;
+      if (what.reason.size() == 6) {
+        what.lender = std::exchange(what.actor, local_actor_id{99});
+        what.keys = {make_term(in)};
+      }
       return what;
     }
     case 6:

@@ -97,7 +97,7 @@ void actor_model::do_acquire(local_actor_id id, actor& who, const step& what) {
   if (who.is_thread) {
     command.actor = next_actor();
     for (const auto& outer : who.locks)
-      command.enclosing.push_back(outer.first);
+      command.enclosing.push_back({{}, outer.first});
     who.locks.emplace_back(command.actor, what.ownership);
   } else {
     who.known_to_agent = true;
@@ -109,8 +109,6 @@ void actor_model::do_acquire(local_actor_id id, actor& who, const step& what) {
   std::optional<time_point> deadline;
   if (what.deadline)
     deadline = node_.now() + *what.deadline;
-  else if (!command.enclosing.empty() && what.ownership == registry::ownership::strict)
-    deadline = node_.now() + all_.how.ttl * 4; // R3: no cycle is seen through an expired session.
   auto patience =
     who.random.chance(10) ? std::optional{draw(who.random, 0us, all_.how.hold * 2)} : std::nullopt;
   auto request =
@@ -257,6 +255,20 @@ void actor_model::granted(local_actor_id id, actor& who, const session::granted&
         who.owns.push_back(resource);
     }
   }
+  if (who.is_thread && who.holders == 1 && what.keys.size() > 1 && who.random.chance(50))
+    release_first_key(id, who, what);
+}
+
+void actor_model::release_first_key(local_actor_id id, actor& who, const session::granted& what) {
+  const auto key = id_of_key(what.keys.front().text());
+  std::erase_if(who.owns, [&](const std::string& resource) {
+    if (resource != key && !resource.starts_with(key + " slot "))
+      return false;
+    all_.judge.hear(all_.exclusion.ended(all_.events.now(), "key " + resource, me(id)));
+    return true;
+  });
+  const session::unused_keys unused{next_actor(), what.actor, {what.keys.front()}};
+  node_.use([&](session::agent& a, time_point t) { a.release_keys(t, unused, std::nullopt); });
 }
 
 void actor_model::end(local_actor_id id, const char* why) {

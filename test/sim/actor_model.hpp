@@ -96,6 +96,8 @@ private:
   void grow_impatient(local_actor_id id, session::request_id request);
   void received(local_actor_id id, session::request_id request, const session::completion& how);
   void granted(local_actor_id id, actor& who, const session::granted& what);
+  /// R25: a thread gives up the first key of an exclusive lock.
+  void release_first_key(local_actor_id id, actor& who, const session::granted& what);
   void end(local_actor_id id, const char* why);
   void release(local_actor_id owner, registry::ownership kind);
   void await_releases();

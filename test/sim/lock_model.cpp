@@ -126,7 +126,7 @@ verdict lock_model::acquired(index at, owner_id who, const registry::acquire& wh
   const bool strict = what.kind == registry::ownership::strict;
   request asked{who, what.from.number, keys, strict, what.delay_ms, {who}};
   for (const auto outer : what.enclosing)
-    asked.blocked.insert({who.session, outer});
+    asked.blocked.insert({outer.session.valid() ? outer.session : who.session, outer.actor});
   switch (reply.code) {
     case status::granted: {
       if (paused_ && !holds(who, what.keys, reply.grant, reply.slots))
@@ -272,6 +272,16 @@ void lock_model::end_owner(owner_id who) {
     }
     i = x.held.empty() && x.queue.empty() ? keys_.erase(i) : std::next(i);
   }
+}
+
+void lock_model::release_keys(owner_id who, const std::vector<term>& keys) {
+  for (const auto& key : texts(keys))
+    if (mine(key, who)) {
+      std::erase_if(keys_[key].held, [who](const holding& held) { return held.who == who; });
+      touched_.insert(key);
+      to_reap_.insert(key);
+      forget_if_free(key);
+    }
 }
 
 void lock_model::end_session(session_id who, bool keep_strict) {

@@ -53,6 +53,8 @@ public:
   /// R14: the owner was stopped, so its delays run. Call it before `end_owner`.
   void delay_slots_of(owner_id who);
   void end_owner(owner_id who);
+  /// R25: the owner keeps its other keys.
+  void release_keys(owner_id who, const std::vector<term>& keys);
   /// All owners of the session end; with `keep_strict` what is held strictly stays.
   void end_session(session_id who, bool keep_strict);
   /// R14: the log says that this much time has passed.

@@ -232,6 +232,7 @@ void registry_checker::end_owner(const registry::owner_exited& what) {
   const owner_id ended{what.owner_session, what.actor};
   if (what.stopped)
     locks_.delay_slots_of(ended);
+  locks_.release_keys({what.owner_session, what.lender}, what.keys);
   locks_.end_owner(ended);
   entries_.end_owner(ended);
   auto& last_exit = whose->ended_owners[what.actor];

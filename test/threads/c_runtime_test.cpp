@@ -53,6 +53,24 @@ TEST_CASE("c: a reentrant caller gets its key again, which is free after the las
   CHECK(try_once(member, "k") == PAXTOR_OK);
 }
 
+TEST_CASE("c: a release frees the keys that no inner lock has, before it returns") {
+  const two_nodes cluster;
+  for (const auto strict : {0U, PAXTOR_STRICT}) {
+    const std::array<const char*, 2> second{"b", nullptr};
+    auto both = reentrant();
+    both.flags |= strict;
+    both.more_keys = second.data();
+    const auto outer = acquire(cluster.client, "a", both);
+    const auto inner = acquire(cluster.client, "b", reentrant());
+    CHECK(paxtor_release(outer) == PAXTOR_OK);
+    CHECK(try_once(cluster.voter, "a") == PAXTOR_OK);
+    CHECK(try_once(cluster.voter, "b") == PAXTOR_BUSY);
+    CHECK(attempt(cluster.client, "a", patience_ms, reentrant()) == PAXTOR_OK);
+    CHECK(paxtor_release(inner) == PAXTOR_OK);
+    CHECK(try_once(cluster.voter, "b") == PAXTOR_OK);
+  }
+}
+
 TEST_CASE("c: of two callers on two nodes that wait for each other, one is refused") {
   const two_nodes cluster;
   std::latch both_hold{2};

@@ -260,8 +260,10 @@ TEST_CASE("notes and times are behind what there was before, and only if there a
      "92039693cd012cce00011170070891a1310000a26d65"},
     {acquire{from, local_actor_id{8}, {name}, {}, {}, "", 3, 9},
      "92039893cd012cce00011170070891a1310000a00309"},
-    {acquire{from, local_actor_id{8}, {name}, {}, {}, "", 0, 0, {local_actor_id{5}}},
-     "92039993cd012cce00011170070891a1310000a000009105"},
+    {acquire{from, local_actor_id{8}, {name}, {}, {}, "", 0, 0, {{{}, local_actor_id{5}}}},
+     "92039993cd012cce00011170070891a1310000a0000091920005"},
+    {owner_exited{from, session_id{3}, local_actor_id{8}, "", false, local_actor_id{5}, {name}},
+     "92059793cd012cce00011170070308a0c20591a131"},
     {resolve{from, name, singleton_spec{"t", blob{""}, {}, {}, {}, "me"}},
      "92069393cd012cce0001117007a13196a174c40080"
      "0000a26d65"},

@@ -24,6 +24,13 @@ ids ids_of(const callers& numbers) {
   return result;
 }
 
+std::vector<owner_id> owners_of(const callers& numbers, session_id session = {}) {
+  std::vector<owner_id> result;
+  for (const auto actor : ids_of(numbers))
+    result.push_back({session, actor});
+  return result;
+}
+
 registry::acquire request_of(std::uint64_t lock, const std::vector<std::string>& keys) {
   registry::acquire request;
   request.actor = local_actor_id{lock};
@@ -49,15 +56,15 @@ struct nest : nested_locks {
     return refused ? refused->code : errc::none;
   }
 
-  ids end(std::uint64_t lock) { return leave(local_actor_id{lock}); }
+  ids end(std::uint64_t lock) { return leave(local_actor_id{lock}).owners; }
 
   registry::acquire asked;
 };
 
 status lock_inside(registry::test::world& cluster, session_id session, std::uint64_t owner,
-                   const std::string& name, const callers& enclosing) {
+                   const std::string& name, const callers& enclosing, session_id lost = {}) {
   auto request = cluster.make_acquire(session, owner, {name});
-  request.enclosing = ids_of(enclosing);
+  request.enclosing = owners_of(enclosing, lost);
   return cluster.ask(request).code;
 }
 
@@ -70,7 +77,7 @@ TEST_CASE("R25: a key stays held until its last nested lock ends") {
   CHECK(x.asked.keys.empty());
   const auto mixed = x.take(request_of(3, {"b", "a"}), {8, 7});
   CHECK(x.asked.keys == std::vector{key("b")});
-  CHECK(x.asked.enclosing == ids_of({1}));
+  CHECK(x.asked.enclosing == owners_of({1}));
   CHECK(mixed.grant == token{3});
   CHECK(mixed.keys == std::vector{key("a"), key("b")});
   CHECK(x.owner_of(local_actor_id{3}, key("a")) == local_actor_id{1});
@@ -79,6 +86,46 @@ TEST_CASE("R25: a key stays held until its last nested lock ends") {
   CHECK(x.end(2) == ids_of({2}));
   CHECK(x.end(3) == ids_of({1, 3}));
   CHECK(x.empty());
+}
+
+TEST_CASE("R25: each key of a lock is freed with its own last user") {
+  nest locks;
+  locks.take(request_of(1, {"a", "b", "c"}), {7});
+  locks.take(request_of(2, {"b", "d"}), {7});
+  locks.take(request_of(3, {"c"}), {7});
+  const auto first = locks.leave(local_actor_id{1});
+  CHECK(first.owners.empty());
+  REQUIRE(first.keys.size() == 1);
+  CHECK(first.keys[0].lender == local_actor_id{1});
+  CHECK(first.keys[0].keys == std::vector{key("a")});
+  locks.take(request_of(4, {"a"}), {7});
+  CHECK(locks.asked.keys == std::vector{key("a")});
+  const auto second = locks.leave(local_actor_id{2});
+  CHECK(second.owners == ids_of({2}));
+  REQUIRE(second.keys.size() == 1);
+  CHECK(second.keys[0].keys == std::vector{key("b")});
+  CHECK(second.keys[0].release != first.keys[0].release);
+  CHECK(locks.leave(local_actor_id{3}).keys.empty());
+}
+
+TEST_CASE("R25: the cluster frees some keys of an owner, without their delay") {
+  for (const std::uint32_t co_holders : {0U, 1U}) {
+    registry::test::world x;
+    const auto a = x.join("a");
+    auto outer = x.make_acquire(a, 1, {"42", "y", "z"});
+    outer.co_holders = co_holders;
+    outer.delay_ms = 5000;
+    REQUIRE(x.ask(outer).code == status::granted);
+    REQUIRE(x.lock(a, 2, {"42"}).code == status::queued);
+    const std::vector keys{key("\"42\""), key("z"), key("other")};
+    x.ask(
+      registry::owner_exited{x.from(a), a, local_actor_id{9}, {}, false, local_actor_id{1}, keys});
+    CHECK(x.holder("42") == registry::test::owner_name(a, 2));
+    CHECK(x.lock(a, 3, {"z"}).code == status::granted);
+    CHECK(x.lock(a, 4, {"y"}).code == status::queued);
+    x.exit(a, 1);
+    CHECK(x.holder("y") == registry::test::owner_name(a, 4));
+  }
 }
 
 TEST_CASE("R25: two locks that may run side by side do not share a key") {
@@ -131,7 +178,7 @@ TEST_CASE("R25: a request names the latest 64 of its caller's owners") {
   for (std::uint64_t lock = 1; lock <= 100; ++lock)
     x.take(request_of(lock, {"k" + std::to_string(lock)}), {7});
   CHECK(x.asked.enclosing.size() == registry::max_enclosing_owners);
-  CHECK(x.asked.enclosing.front() == local_actor_id{99});
+  CHECK(x.asked.enclosing.front().actor == local_actor_id{99});
   CHECK(x.take(request_of(101, {"k1"}), {7}).grant == token{1});
 }
 
@@ -146,7 +193,7 @@ TEST_CASE("R25: the cluster decides whether a blocked caller's request or slot i
     (void)locks.end(2);
     return next.enclosing;
   };
-  CHECK(enclosing_of(8, {7}) == ids_of({1}));
+  CHECK(enclosing_of(8, {7}) == owners_of({1}));
   CHECK(enclosing_of(7, {7}).empty());
   CHECK(enclosing_of(8, {}).empty());
   (void)locks.end(1);
@@ -154,7 +201,7 @@ TEST_CASE("R25: the cluster decides whether a blocked caller's request or slot i
   auto reading = request_of(3, {"a"});
   reading.co_holders = 3;
   (void)locks.take(reading, {7});
-  CHECK(enclosing_of(8, {7}) == ids_of({3}));
+  CHECK(enclosing_of(8, {7}) == owners_of({3}));
   CHECK(locks.refusal(request_of(4, {"a"}), {}, {7}) == errc::deadlock);
 }
 
@@ -200,6 +247,25 @@ TEST_CASE("R3: a long cycle is seen that passes through the outermost of several
     CHECK(lock_inside(x, a, 200 + own, wanted, {100 + own, own})
           == (own < threads ? status::queued : status::deadlock));
   }
+}
+
+TEST_CASE("R3: a cycle is seen through a strict lock that has outlived its session") {
+  registry::test::world x;
+  x.apply(registry::reap{1});
+  const auto lost = x.join("a");
+  const auto b = x.join("b");
+  x.lock(lost, 1, {"x"}, registry::acquire_mode::wait, ownership::strict);
+  x.lock(lost, 2, {"p", "q", "r"});
+  x.lock(b, 1, {"y"});
+  x.apply(registry::expire_session{lost, x.reg.epoch()});
+  const auto next = x.join("a2");
+  REQUIRE(x.reg.has_to_reap());
+  CHECK(lock_inside(x, next, 3, "y", {1}, lost) == status::not_owner);
+  for (int round = 0; round < 10; ++round)
+    x.apply(registry::reap{1});
+  REQUIRE(lock_inside(x, next, 3, "y", {1}, lost) == status::queued);
+  REQUIRE(x.reg.restore(x.reg.image()));
+  CHECK(lock_inside(x, b, 2, "x", {1}) == status::deadlock);
 }
 
 TEST_CASE("R3: an enclosing owner that has ended closes no cycle while it is reaped") {
@@ -272,7 +338,7 @@ TEST_CASE("V1: below level 7, a nested request is served without its enclosing o
     agent_test::world x{1, {}, {}, level};
     x.join_all();
     auto request = request_of(2, {"k"});
-    request.enclosing = ids_of({1});
+    request.enclosing = owners_of({1});
     const auto id = x.at(0).submit(x.now, request, std::nullopt);
     x.settle();
     CHECK(x.ended<granted>(0, id));

@@ -62,7 +62,7 @@ struct request {
   std::vector<lock_it> keys; ///< all of them, in order
   std::vector<wait> missing; ///< those that its owner does not hold, in order
   std::uint64_t delay_ms = 0;
-  std::vector<local_actor_id> enclosing; ///< as in `acquire`
+  std::vector<owner_id> enclosing; ///< as in `acquire`, and each with its session
 };
 
 /// R3: each waiting request under each of its enclosing owners, and its own id.

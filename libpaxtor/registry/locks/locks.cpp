@@ -169,15 +169,15 @@ void locks::count_wait(session_id session, const request& added) {
   ++tallies_[session].waits;
   if (canary("NESTED_WAITS_ARE_UNSEEN"))
     return;
-  for (const auto actor : added.enclosing)
-    nested_.emplace(std::pair{owner_id{session, actor}, added.id}, &added);
+  for (const auto outer : added.enclosing)
+    nested_.emplace(std::pair{outer, added.id}, &added);
 }
 
 void locks::forget_wait(session_id session, const request& ended) {
   --waiting_;
   --tallies_[session].waits;
-  for (const auto actor : ended.enclosing)
-    nested_.erase({{session, actor}, ended.id});
+  for (const auto outer : ended.enclosing)
+    nested_.erase({outer, ended.id});
 }
 
 // -- acquire --------------------------------------------------------------------------------------
@@ -216,10 +216,13 @@ acquire_result locks::acquire_records(index at, owner_id who, seq of, const std:
   std::vector<owner_it> waiters;
   if (me != owners_.end())
     waiters.push_back(me);
-  for (const auto actor : terms.enclosing)
-    if (const auto outer = owners_.find({who.session, actor});
-        outer != owners_.end() && !has_ended(remains_, outer->first))
+  for (const auto id : terms.enclosing) {
+    // No search follows the owners of a session that is being reaped, so the node asks again.
+    if (remains_.contains({id.session, {}}) && mode == acquire_mode::wait)
+      return {.code = status::not_owner, .grant = {}, .cycle = {}, .detail = ""};
+    if (const auto outer = owners_.find(id); outer != owners_.end() && !has_ended(remains_, id))
       waiters.push_back(outer);
+  }
   if (!waiters.empty()) {
     if (me != owners_.end() && me->second.extra
         && me->second.extra->waits.size() >= max_waits_per_owner)
@@ -486,36 +489,69 @@ bool locks::release(owner_it me, remains& what, std::uint64_t& left,
       continue;
     }
     *link = x.next;
-    const bool shared = is_seat_name(key->first);
-    key = seats_.key_of(key);
-    note_change(key);
-    events_.freed(key->first, me->first, note_of(me->first), x.grant, x.at, x.told == 1);
-    --held_;
-    --tallies_[me->first.session].held;
-    const auto delayed = has_delay(key, me->first) ? holding(key, me) : std::nullopt;
-    if (shared) {
-      seats_.release_slot(key->second, seats_.remove(key->second, me->first));
-      if (delayed)
-        start_delay(key, me->first, *delayed);
-      --me->second.contended;
-      touched.push_back(key);
-      continue;
-    }
-    if (has_spare_keys_ && pass_to_other_holder(key, me))
-      continue;
-    if (delayed)
-      start_delay(key, me->first, *delayed);
-    if (!x.queue && !delayed) {
-      drop(key);
-      continue;
-    }
-    x.who = owners_.end();
-    x.next = none;
-    me->second.contended -= x.queue ? 1 : 0;
-    touched.push_back(key);
+    free_record(key, me, touched);
   }
   what.after = none;
   return true;
+}
+
+void locks::free_record(lock_it record, owner_it me, std::vector<lock_it>& touched) {
+  auto& x = record->second;
+  const bool shared = is_seat_name(record->first);
+  const auto key = seats_.key_of(record);
+  note_change(key);
+  events_.freed(key->first, me->first, note_of(me->first), x.grant, x.at, x.told == 1);
+  --held_;
+  --tallies_[me->first.session].held;
+  const auto delayed = has_delay(key, me->first) ? holding(key, me) : std::nullopt;
+  if (shared) {
+    seats_.release_slot(key->second, seats_.remove(key->second, me->first));
+    if (delayed)
+      start_delay(key, me->first, *delayed);
+    --me->second.contended;
+    touched.push_back(key);
+    return;
+  }
+  if (has_spare_keys_ && pass_to_other_holder(key, me))
+    return;
+  if (delayed)
+    start_delay(key, me->first, *delayed);
+  if (!x.queue && !delayed)
+    return drop(key);
+  x.who = owners_.end();
+  x.next = locks_.end();
+  me->second.contended -= x.queue ? 1 : 0;
+  touched.push_back(key);
+}
+
+void locks::release_keys(index at, owner_id who, const std::vector<term>& keys,
+                         std::vector<grant_note>& notes) {
+  const auto me = owners_.find(who);
+  if (me == owners_.end() || me->second.extra || remains_.contains(who))
+    return;
+  std::set<const lock*> freed;
+  for (const auto& key : keys)
+    freed.insert(find(key));
+  // The reaping of its session may stand at one of these locks. It then begins this owner anew.
+  if (const auto reaped = remains_.find({who.session, {}});
+      reaped != remains_.end() && reaped->second.next == who.actor)
+    reaped->second.after = locks_.end();
+  std::vector<lock_it> touched;
+  for (auto* link = &me->second.held; *link != locks_.end();) {
+    const auto record = *link;
+    const auto key = seats_.key_of(record);
+    if (!freed.contains(&key->second) || is_free(record->second)) {
+      link = &record->second.next;
+      continue;
+    }
+    *link = record->second.next;
+    if (has_delay(key, who))
+      (void)take_delay(key, who);
+    free_record(record, me, touched);
+  }
+  forget_if_idle(me);
+  serve(at, touched, notes);
+  drop_tally(who.session);
 }
 
 /// True if nothing is left of it.

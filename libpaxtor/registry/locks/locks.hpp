@@ -71,7 +71,7 @@ struct lock_terms {
   /// R14. It is the longest that the owner has asked for, key by key.
   std::uint64_t delay_ms = 0;
   /// As in `acquire`.
-  std::span<const local_actor_id> enclosing{};
+  std::span<const owner_id> enclosing{};
 };
 
 /// How much a session has.
@@ -111,6 +111,11 @@ public:
   /// waited.
   void end_owner(index at, owner_id who, bool stopped, std::vector<seq>& dropped,
                  std::vector<grant_note>& notes);
+
+  /// R25: frees these keys of an owner that lives on, without their delays. It does nothing for an
+  /// owner that waits or has mixed grants: those count on what it holds.
+  void release_keys(index at, owner_id who, const std::vector<term>& keys,
+                    std::vector<grant_note>& notes);
 
   /// S5, F5: all owners of a session end; with `keep_strict` they keep what they hold strictly.
   void end_session(index at, session_id who, bool keep_strict, std::vector<grant_note>& notes);
@@ -262,6 +267,8 @@ private:
                  std::vector<grant_note>& notes);
   bool free_some(owner_id who, remains& what, std::uint64_t left, std::vector<lock_it>& touched);
   bool release(owner_it me, remains& what, std::uint64_t& left, std::vector<lock_it>& touched);
+  /// REQUIRES: the record has left its owner's list.
+  void free_record(lock_it record, owner_it me, std::vector<lock_it>& touched);
   void serve(index at, std::vector<lock_it>& touched, std::vector<grant_note>& notes);
   void forget_if_idle(owner_it me);
   void drop_tally(session_id who);

@@ -46,17 +46,17 @@ bool load_keys(image_reader& in, lock_map& among, std::vector<lock_it>& keys) {
   return in.ok();
 }
 
-void save_enclosing(image_writer& out, const std::vector<local_actor_id>& actors) {
-  out.number(actors.size());
-  for (const auto actor : actors)
-    out.id(actor);
+void save_enclosing(image_writer& out, const std::vector<owner_id>& owners) {
+  out.number(owners.size());
+  for (const auto outer : owners)
+    save_owner(out, outer);
 }
 
-std::vector<local_actor_id> load_enclosing(image_reader& in) {
-  std::vector<local_actor_id> actors(in.number_upto(max_enclosing_owners));
-  for (auto& actor : actors)
-    actor = in.id<local_actor_id>();
-  return actors;
+std::vector<owner_id> load_enclosing(image_reader& in) {
+  std::vector<owner_id> owners(in.number_upto(max_enclosing_owners));
+  for (auto& outer : owners)
+    outer = load_owner(in);
+  return owners;
 }
 
 /// One lock of an owner.

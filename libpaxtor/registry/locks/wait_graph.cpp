@@ -242,9 +242,8 @@ private:
     if (!who->second.extra)
       return;
     for (const auto& waiting : who->second.extra->waits)
-      for (const auto actor : waiting->enclosing)
-        if (const auto outer = graph_.owners->find({who->first.session, actor});
-            outer != graph_.owners->end())
+      for (const auto id : waiting->enclosing)
+        if (const auto outer = graph_.owners->find(id); outer != graph_.owners->end())
           found_.push_back(outer);
   }
 

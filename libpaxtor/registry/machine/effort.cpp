@@ -125,7 +125,7 @@ std::uint64_t machine::effort(const command& what) const {
     for (auto id : who.of_node(x->node))
       result += of(who.find(id));
   } else if (const auto* y = std::get_if<owner_exited>(&what)) {
-    const owner_id ended{y->owner_session, y->actor};
+    const owner_id ended{y->owner_session, y->lender.valid() ? y->lender : y->actor};
     const auto most = impl_->held.reaped_at_once();
     const auto has = std::max(impl_->held.wanted_of(ended), impl_->held.held_by(ended, most));
     result += std::min(has, most) + std::min(impl_->entries.count(ended), most);
@@ -138,10 +138,9 @@ std::uint64_t machine::effort(const command& what) const {
       result += impl_->held.most_seated();
   } else if (const auto* a = std::get_if<acquire>(&what)) {
     // Who has something already may close a cycle: it is looked for among all who wait.
-    const auto is_wanted = [&](local_actor_id actor) {
-      return impl_->held.wanted_of({a->from.session, actor}) > 0;
-    };
-    if (is_wanted(a->actor) || std::ranges::any_of(a->enclosing, is_wanted))
+    const auto is_wanted = [&](owner_id owner) { return impl_->held.wanted_of(owner) > 0; };
+    if (is_wanted({a->from.session, a->actor})
+        || std::ranges::any_of(a->enclosing_owners(), is_wanted))
       result += std::min<std::uint64_t>(impl_->held.waiting(), max_cycle_steps);
   } else if (const auto* z = std::get_if<reap>(&what)) {
     // Of locks, singletons and entries, and of drains.

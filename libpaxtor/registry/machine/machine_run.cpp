@@ -261,7 +261,8 @@ void machine::impl::run(index at, session& from, const acquire& what, answer& re
   if (!what.note.empty())
     held.describe(me, what.note);
   std::vector<grant_note> notes;
-  const lock_terms terms{what.kind, what.co_holders + 1, what.delay_ms, what.enclosing};
+  const auto enclosing = what.enclosing_owners();
+  const lock_terms terms{what.kind, what.co_holders + 1, what.delay_ms, enclosing};
   auto result = held.acquire(at, me, what.from.number, what.keys, what.mode, terms, notes);
   if (!what.note.empty())
     held.drop_note(me);
@@ -336,6 +337,8 @@ void machine::impl::run(index at, session& from, const owner_exited& what, answe
   events.because(end_reason::exited, what.reason);
   std::vector<seq> dropped;
   std::vector<grant_note> notes;
+  if (what.lender.valid())
+    held.release_keys(at, {whose->id, what.lender}, what.keys, notes);
   held.end_owner(at, ended, what.stopped, dropped, notes);
   entries.end(ended);
   entries.reap(ended.session, held.reaped_at_once());

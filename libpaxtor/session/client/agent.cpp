@@ -85,6 +85,15 @@ void agent::release(time_point now, local_actor_id owner, registry::ownership ki
   io_.releases.add(io_.now, owner, kind, is_reported);
 }
 
+void agent::release_keys(time_point now, unused_keys unused,
+                         std::optional<registry::ownership> awaited_as) {
+  begin(now);
+  const auto id = unused.release;
+  const bool is_reported = owners_.release_keys(std::move(unused));
+  if (awaited_as)
+    io_.releases.add(io_.now, id, *awaited_as, is_reported);
+}
+
 request_id agent::resolve(time_point now, term name, registry::singleton_spec spec,
                           std::optional<time_point> deadline) {
   return submit(now, registry::resolve{{}, std::move(name), std::move(spec)}, deadline);

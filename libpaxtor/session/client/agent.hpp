@@ -61,6 +61,9 @@ public:
   void owner_exited(time_point now, local_actor_id actor, std::string reason);
   /// R24: as `owner_exited`, for a caller that waits until `take_release_news` names the owner.
   void release(time_point now, local_actor_id owner, registry::ownership kind);
+  /// R25: frees some keys of an owner. With `awaited_as`, it is awaited as a `release` is.
+  void release_keys(time_point now, unused_keys unused,
+                    std::optional<registry::ownership> awaited_as);
   [[nodiscard]] release_news take_release_news() { return io_.releases.take_news(); }
   /// False while a release would return at once, because the cluster does not answer.
   [[nodiscard]] bool awaits_releases() const { return session_.up() && !io_.releases.is_overdue(); }

@@ -95,6 +95,14 @@ struct settings_ignored {
   std::string which; ///< for people, as "labels, fewest"
 };
 
+/// R25: keys that no lock uses any more, of an owner that others still borrow from.
+struct unused_keys {
+  /// No owner has this id. `release_news` names it.
+  local_actor_id release;
+  local_actor_id lender;
+  std::vector<term> keys;
+};
+
 /// F1: stop these now with exit_reason::kill and report each end by owner_exited /
 /// singleton_exited.
 struct fence {

@@ -169,7 +169,10 @@ void agent_requests::queue(request_id id, const request& what) {
     table_.await_name(id, name->name);
     names_.resolve(*name);
   } else if (const auto* lock = std::get_if<acquire_request>(&what)) {
-    io_.commands.push(lock->command, id);
+    auto command = lock->command;
+    for (auto& outer : command.enclosing)
+      outer.session = owners_.outlived_by(outer.actor);
+    io_.commands.push(std::move(command), id);
   } else if (const auto* other = std::get_if<command_request>(&what)) {
     if (const auto* put = owned_put_in(what))
       entries_.claim(*put);

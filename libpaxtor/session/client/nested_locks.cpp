@@ -63,8 +63,8 @@ std::optional<failed> nested_locks::enter(const site& from, registry::acquire& r
   add_enclosing(from.lenders, request);
   add_enclosing(from.blocked, request);
   // A caller may await several requests at once. But that of a blocked one could not take a grant.
-  std::erase_if(request.enclosing, [&](local_actor_id owner) {
-    const auto& other = locks_.at(owner);
+  std::erase_if(request.enclosing, [&](owner_id owner) {
+    const auto& other = locks_.at(owner.actor);
     return !other.is_held
            && (other.caller == from.caller || std::ranges::count(from.blocked, other.caller) == 0);
   });
@@ -72,7 +72,7 @@ std::optional<failed> nested_locks::enter(const site& from, registry::acquire& r
     const auto& outer = locks_.at(owner);
     return outer.is_held && outer.kind == registry::ownership::bounded;
   };
-  added.is_inside_bounded = std::ranges::any_of(request.enclosing, is_bounded);
+  added.is_inside_bounded = std::ranges::any_of(request.enclosing, is_bounded, &owner_id::actor);
   request.keys.clear();
   for (const auto& used : added.keys) {
     if (used.owner == request.actor) {
@@ -115,10 +115,10 @@ granted nested_locks::on_granted(granted own) {
   return whole;
 }
 
-std::vector<local_actor_id> nested_locks::leave(local_actor_id lock) {
+auto nested_locks::leave(local_actor_id lock) -> leftovers {
   const auto found = locks_.find(lock);
   if (found == locks_.end())
-    return {lock};
+    return {{lock}};
   auto& left = found->second;
   if (left.is_held)
     count_claims(left, -1);
@@ -132,11 +132,22 @@ std::vector<local_actor_id> nested_locks::leave(local_actor_id lock) {
   }
   if (left.users == 0)
     ended.push_back(lock);
+  std::vector<unused_keys> unused;
+  for (const auto& used : left.keys) {
+    if (locks_.at(used.owner).users == 0 || key_of(used.owner, used.id).users > 0)
+      continue;
+    auto same = std::ranges::find(unused, used.owner, &unused_keys::lender);
+    if (same == unused.end()) {
+      latest_release_ = latest_release_.next();
+      same = unused.insert(same, {latest_release_, used.owner, {}});
+    }
+    same->keys.push_back(used.key);
+  }
   for (const auto owner : ended)
     locks_.erase(owner);
   if (ended.empty() && canary("LENDER_ENDS_FIRST"))
     ended.push_back(lock);
-  return ended;
+  return {std::move(ended), std::move(unused)};
 }
 
 bool nested_locks::is_inside_bounded(local_actor_id lock) const {
@@ -187,8 +198,8 @@ void nested_locks::add_enclosing(std::span<const std::uint64_t> callers,
          use != uses_.rend() && use->first.first == caller
          && owners.size() < registry::max_enclosing_owners;
          ++use)
-      if (std::ranges::find(owners, use->first.second) == owners.end())
-        owners.push_back(use->first.second);
+      if (std::ranges::find(owners, use->first.second, &owner_id::actor) == owners.end())
+        owners.push_back({{}, use->first.second});
 }
 
 void nested_locks::count_claims(const record& held, int change) {

@@ -19,9 +19,9 @@
 
 namespace paxtor::session {
 
-/// The cluster cannot release one key of an owner, so each lock is an owner of its own. This class
-/// makes such locks reentrant: a lock *borrows* the keys that an enclosing lock has, and asks the
-/// cluster only for the rest. An owner ends with the last lock that uses it.
+/// Each lock is an owner of its own. This class makes such locks reentrant: a lock *borrows* the
+/// keys that an enclosing lock has, and asks the cluster only for the rest. A key is freed, and an
+/// owner ends, with the last lock that uses it.
 ///
 /// A *caller* is a number for code that runs one step after another. Pure; a node has one.
 class nested_locks {
@@ -44,9 +44,16 @@ public:
   /// on, the lock encloses its caller's requests.
   [[nodiscard]] granted on_granted(granted own);
 
-  /// The lock is released, or its request has ended. Returns the owners that end with it: all whose
-  /// last user it was. For an unknown lock, that is the lock itself.
-  [[nodiscard]] std::vector<local_actor_id> leave(local_actor_id lock);
+  /// What a lock was the last user of.
+  struct leftovers {
+    /// For an unknown lock, that is the lock itself.
+    std::vector<local_actor_id> owners;
+    /// Of the owners that live on.
+    std::vector<unused_keys> keys{};
+  };
+
+  /// The lock is released, or its request has ended.
+  [[nodiscard]] leftovers leave(local_actor_id lock);
 
   /// True if the lock was requested inside a bounded one, which a loss of the lease ends.
   [[nodiscard]] bool is_inside_bounded(local_actor_id lock) const;
@@ -91,6 +98,8 @@ private:
   void add_enclosing(std::span<const std::uint64_t> callers, registry::acquire& request) const;
   void count_claims(const record& held, int change);
 
+  /// Far above the ids of owners.
+  local_actor_id latest_release_{std::uint64_t{1} << 62U};
   std::map<local_actor_id, record> locks_;
   /// How many held locks make each claim.
   std::map<claim, int> claims_;

@@ -36,6 +36,9 @@ public:
   void granted(local_actor_id actor, token grant, registry::ownership kind);
   /// The actor has ended. Returns true if that frees something of a session that was lost (F5).
   bool ended(local_actor_id actor, const std::string& reason);
+  /// R25. Returns false if there is nothing to report: the keys end with the session, or with their
+  /// owner.
+  bool release_keys(unused_keys unused);
   /// The cluster may know of it in this session.
   [[nodiscard]] bool is_known(local_actor_id actor) const { return owners_.count(actor) != 0; }
   /// True if the actor was told of a grant in this session, or has sent more than acquires.
