@@ -339,7 +339,8 @@ struct singleton_exited {
   void fields(auto& archive) { archive(from, name, grant, failed, reason); }
 };
 
-/// Put-once: answers the value chosen first. With an owner, erased at its end.
+/// Put-once: answers the value chosen first. With an owner, erased at its end. It is not
+/// `repeatable`, because a second copy would bring back an entry that was erased after the first.
 struct put {
   /// Only its `value` is set.
   using reply = std::optional<stored_entry>;
@@ -348,7 +349,6 @@ struct put {
   term key;
   std::string value;                  ///< canonical JSON
   std::optional<std::uint64_t> owner; ///< a local_actor_id of the session
-  [[nodiscard]] bool repeatable() const { return !owner; }
   [[nodiscard]] local_actor_id owning_actor() const { return local_actor_id{owner.value_or(0)}; }
   void own_by(local_actor_id caller) { owner = caller.value; }
   void fields(auto& archive) { archive(from, bucket, key, value, owner); }

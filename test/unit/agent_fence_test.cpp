@@ -85,9 +85,9 @@ TEST_CASE("F1: the requests of actors that are not stopped go over into the next
   cut_off_node node;
   auto open = node.ask_all(bystander);
   const auto query = node.at(0).ask(node.now, registry::query_counts{}, {}, strict_owner);
-  const auto put = node.put(bystander);
   const auto dropped = node.lock(0, singleton.value, "dropped");
   node.run_until_fenced();
+  const auto put = node.put(bystander);
   node.exit(0, bounded_owner.value);
   node.exit(0, strict_owner.value);
   const auto order = node.notices<registry::start_singleton>(0).at(0);
@@ -111,14 +111,11 @@ TEST_CASE("R1: a command that an earlier session has sent may have happened") {
   save.replace = true;
   save.parts.emplace("value", blob{"1"});
   const auto saved = node.at(0).submit(node.now, save, {}, strict_owner);
-  const auto put = node.put(bystander);
   node.run_until_fenced();
-  REQUIRE(node.error_of(put) == errc::none);
+  REQUIRE(node.error_of(saved) == errc::none);
   SUBCASE("its caller gives up") {
-    node.at(0).cancel(node.now, put);
     node.at(0).cancel(node.now, saved);
     node.settle();
-    CHECK(node.error_of(put) == errc::outcome_unknown);
   }
   SUBCASE("its node leaves") {
     node.at(0).leave(node.now);

@@ -95,6 +95,26 @@ TEST_CASE("leaders that live shorter than the time between renewals fence nobody
   CHECK(x.at(0).least_left() < leases.ttl - leases.renew_every() / 2);
 }
 
+TEST_CASE("R1: a put whose session is lost brings no erased entry back") {
+  world x{2};
+  x.join_all();
+  x.members[1].lose_answers = true;
+  const auto put = x.at(1).submit(x.now, registry::put{{}, "b", key("k"), "1", {}}, std::nullopt);
+  x.settle();
+  x.members[1].cut = true;
+  const auto entry = [&] { return x.machine.ask(registry::query_get{"b", key("k")}); };
+  REQUIRE(entry());
+  (void)x.at(0).submit(x.now, registry::erase_entry{{}, "b", key("k")}, std::nullopt);
+  x.run(4s);
+  REQUIRE_FALSE(entry());
+  x.members[1].cut = x.members[1].lose_answers = false;
+  REQUIRE(x.until([&] { return x.at(1).session().valid(); }));
+  x.run(200ms);
+  CHECK_FALSE(entry());
+  REQUIRE(x.ended<failed>(1, put));
+  CHECK(x.ended<failed>(1, put)->code == errc::outcome_unknown);
+}
+
 TEST_CASE("an owned entry is put anew if the one that was found has gone before the answer came") {
   world x{2};
   x.join_all();

@@ -187,11 +187,12 @@ TEST_CASE("what has no effect yet goes over into the next session, in order") {
   CHECK_FALSE(x.machine.is_open(old));
   x.run(200ms);
   CHECK(x.ended<granted>(1, other));
-  CHECK(x.ended<replied>(1, put));
   CHECK(x.ended<replied>(1, question));
-  // It had been sent, and nobody had said whether it was done.
-  REQUIRE(x.ended<failed>(1, owned));
-  CHECK(x.ended<failed>(1, owned)->code == errc::outcome_unknown);
+  // They had been sent, and nobody had said whether they were done.
+  for (const auto id : {put, owned}) {
+    REQUIRE(x.ended<failed>(1, id));
+    CHECK(x.ended<failed>(1, id)->code == errc::outcome_unknown);
+  }
   CHECK_FALSE(x.ended<granted>(1, waiting));
   x.exit(0, 1);
   x.settle();
