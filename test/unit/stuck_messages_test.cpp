@@ -769,16 +769,30 @@ TEST_CASE_FIXTURE(pair_world, "C14: a job that throws takes its own first pause"
   }
 }
 
-TEST_CASE_FIXTURE(pair_world, "C17: a drop leaves nothing if the receiver is gone for good") {
+TEST_CASE_FIXTURE(warm_world, "C17: a receiver forgets its answer to a drop that it has missed") {
+  a.send("1");
+  a.save();
+  const auto sent = a.next_try();
+  REQUIRE(b.receive(sent).answers.size() == 1);
+  (void)a.turns->on_try_ended(sent.lane, problem{"the reply is lost"}, true);
+  (void)a.order(message_order::kind::drop, "1");
+  fail_try(false);
+  pass(withdrawal_ms);
+  fail_try(false);
+  REQUIRE(a.value == "a 1:unknown ");
+  idle_for(withdrawal_ms);
+  CHECK(b.value == "b 1 ");
+  CHECK(is_tidy());
+}
+
+TEST_CASE_FIXTURE(pair_world, "C17: a drop deletes a message whose ack keeps failing") {
   a.send("1", 10);
-  a.send("2");
   fail_try(true);
-  (void)a.order(message_order::kind::drop, "2");
   for (const auto ms : {std::uint64_t{10}, withdrawal_ms, withdrawal_ms}) {
     pass(ms);
     fail_try(false);
   }
-  CHECK(a.value == "1:unknown 2:unknown ");
+  CHECK(a.value == "1:unknown ");
   REQUIRE(a.saved_messages().size() == 1);
   CHECK(a.order(message_order::kind::drop, "") == 1);
   a.save();

@@ -25,7 +25,7 @@ std::optional<outgoing_message> after_order(const message_order& order, outgoing
         return std::nullopt;
       if (!message.answered)
         return as_withdrawn(std::move(message), withdrawal::dropped);
-      // Its sender has had the outcome. The row goes by itself, unless its receiver is gone.
+      // Its sender has had the outcome. The row goes by itself, unless its ack keeps failing.
       if (!message.error.empty())
         return std::nullopt;
       break;

@@ -110,10 +110,9 @@ bool outbox::tell_given_up(row_table& rows, std::uint64_t now_ms, const std::str
     plan_give_up(name, known);
     return false;
   }
-  // The receiver keeps its word until it gets an ack. But an operator's drop must also get rid of a
-  // message whose receiver is gone for good.
-  if (message.is_job() || state == message_state::never_sent
-      || (is_dropped && state == message_state::overdue))
+  // The receiver keeps its word until it gets an ack, also one that this sender has never heard.
+  // That needs no host (C19), so the row of a receiver that is gone for good goes too.
+  if (message.is_job() || state == message_state::never_sent)
     rows.erase(name);
   else
     rows.put(name, content_of_message(as_answered(message, now_ms)));
