@@ -7,6 +7,7 @@
 #include <iostream>
 #include <memory>
 #include <optional>
+#include <stdexcept>
 #include <vector>
 
 #include <fcntl.h>
@@ -74,6 +75,22 @@ std::string quoted(const std::string& name) {
   return '"' + name + '"';
 }
 
+/// Returns `answer`. THROWS: std::runtime_error if it is missing, or is an error.
+json require_answer(const test_member& node, const std::string& operation, json answer) {
+  if (!answer.is_object())
+    throw std::runtime_error{"node " + node.name + " did not answer the request "
+                             + quoted(operation)
+                             + ": it has exited, or this machine is too busy; run the demo again"};
+  if (answer.contains("error"))
+    throw std::runtime_error{"node " + node.name + " failed the request " + quoted(operation) + ": "
+                             + answer.value("error", "")};
+  return answer;
+}
+
+json ask_node(test_member& node, const json& request) {
+  return require_answer(node, request.at("op"), node.ask(request));
+}
+
 class demo {
 public:
   demo(demo_screen& screen, const std::string& ttl)
@@ -122,7 +139,8 @@ public:
       std::set<std::string> hosts;
       for (int i = 0; i < 6; ++i) {
         auto& from = *cluster_.members()[static_cast<std::size_t>(i % 3)];
-        const auto answer = from.ask({{"op", "increment"}, {"name", fruit}, {"durable", true}});
+        const auto answer =
+          ask_node(from, {{"op", "increment"}, {"name", fruit}, {"durable", true}});
         same = same && answer.value("value", 0) == i + 1;
         line += " " + from.name + screen_.dim(">") + std::to_string(answer.value("value", 0));
         hosts.insert(answer.value("node", "?"));
@@ -157,7 +175,8 @@ public:
     auto& from = survivor();
     const auto start = clock::now();
     const auto id = from.order({{"op", "increment"}, {"name", "apple"}, {"durable", true}});
-    const auto answer = wait_for(from, id, start, "increment from " + from.name);
+    const auto answer =
+      require_answer(from, "increment", wait_for(from, id, start, "increment from " + from.name));
     const auto took = clock::now() - start;
     const auto node = answer.value("node", "?");
     screen_.item(
@@ -171,7 +190,7 @@ public:
       "majority of the voters had that count, and the log lets only the present instance save.");
     screen_.gap();
     screen_.note("host_killed_to_answer_s", std::chrono::duration<double>(took).count());
-    screen_.check(answer.value("value", 0) == 7 && node != old_host && answer.contains("value"),
+    screen_.check(answer.value("value", 0) == 7 && node != old_host,
                   "the new apple runs on another node, and counts on");
     screen_.check(std::chrono::duration<double>(took).count() < certified_limit,
                   "and answered before the old host's lease expired");
@@ -238,7 +257,7 @@ public:
 private:
   /// Where a browser finds the page of a node.
   static std::string page_of(test_member& node) {
-    const auto status = node.ask({{"op", "status"}}).value("status", json::object());
+    const auto status = ask_node(node, {{"op", "status"}}).value("status", json::object());
     return "http://" + status.value("http", std::string{"?"});
   }
 
@@ -256,11 +275,11 @@ private:
                                       {"--guardian", guardian ? "on" : "off"});
     const auto note = "process " + std::to_string(owner.child().pid())
                       + (guardian ? "" : ", which has no guardian");
-    result.before =
-      owner.ask({{"op", "hold"}, {"key", lock}, {"note", note}}).value("token", std::uint64_t{0});
+    result.before = ask_node(owner, {{"op", "hold"}, {"key", lock}, {"note", note}})
+                      .value("token", std::uint64_t{0});
     auto& waiter = survivor();
     // As every node of the cluster tells it.
-    const auto why = waiter.ask({{"op", "why"}, {"key", lock}}).value("why", json::object());
+    const auto why = ask_node(waiter, {{"op", "why"}, {"key", lock}}).value("why", json::object());
     const auto holder = why.value("holder", json{});
     screen_.item(quoted(lock),
                  "held by " + (holder.is_object() ? holder.value("note", std::string{"?"}) : "?")
@@ -269,7 +288,7 @@ private:
     result.alone = result.before > 0 && waiter.answer(id, milliseconds{300}).is_null();
     const auto start = clock::now();
     owner.child().kill_now();
-    const auto answer = wait_for(waiter, id, start, "waiter");
+    const auto answer = require_answer(waiter, "hold", wait_for(waiter, id, start, "waiter"));
     const auto took = clock::now() - start;
     result.after = answer.value("token", std::uint64_t{0});
     result.took_s = std::chrono::duration<double>(took).count();
@@ -310,7 +329,7 @@ private:
   std::map<std::string, int> running() {
     std::map<std::string, int> result;
     for (const auto& node : cluster_.members())
-      result[node->name] = node->ask({{"op", "running"}}).value("counters", -1);
+      result[node->name] = ask_node(*node, {{"op", "running"}}).value("counters", -1);
     return result;
   }
 
@@ -337,6 +356,7 @@ private:
     return *alive[number % alive.size()];
   }
 
+  /// Null if no answer comes in time.
   json wait_for(test_member& node, int id, clock::time_point start, const std::string& who) {
     json answer;
     while (answer.is_null() && clock::now() - start < seconds{16}) {
@@ -346,7 +366,7 @@ private:
       answer = node.answer(id, milliseconds{100});
     }
     screen_.end_ticker();
-    return answer.is_null() ? json::object() : answer;
+    return answer;
   }
 
   demo_screen& screen_;

@@ -49,6 +49,25 @@ TEST_CASE("demo: Ctrl-C leaves nothing behind") {
   CHECK(eventually(in_time, [&] { return mark.left().empty(); }));
 }
 
+TEST_CASE("demo: it names a node that does not answer") {
+  const marked mark;
+  const auto demo = mark.start({"demo"});
+  std::vector<pid_t> nodes;
+  for (std::string line; !contains(line, "without the lock");) {
+    const auto next = demo->read_line(in_time);
+    REQUIRE(next);
+    line = next.value_or("");
+    if (contains(line, "dashboard at"))
+      nodes.push_back(std::stoi(line.substr(line.find("process ") + 8)));
+  }
+  REQUIRE(nodes.size() == 3);
+  for (const auto pid : nodes)
+    kill(pid, SIGKILL);
+  CHECK(demo->wait(2 * in_time) == 1);
+  const auto err = demo->read_errors(1s);
+  CHECK_MESSAGE(contains(err, "node a did not answer"), err);
+}
+
 TEST_CASE("bench: reports JSON, and serves a queue in order") {
   const marked mark;
   const auto result = mark.run({"bench", "--seconds", "0.3", "--json"}, {}, 5 * in_time);
