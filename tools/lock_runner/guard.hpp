@@ -20,6 +20,8 @@
 /// G6 The guardian of a node inside the command, and the guard of a nested `paxtor lock`, are not
 ///    killed: they prove that the inner owner is gone, which frees its locks. Such a guard ends by
 ///    itself and is waited for. A guardian may outlive the lock, and counts as no descendant.
+/// G7 A guard that has killed the command removes the directory of its `state_variable`, because
+///    the holder may not live to do that.
 ///
 /// Neither waits for the other: both ends of the pipes never block.
 ///
@@ -31,6 +33,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include <sys/types.h>
@@ -42,6 +45,9 @@ namespace paxtor::tools {
 /// The lease clock (actors/common/boot_clock.hpp).
 using boot_time = std::chrono::nanoseconds;
 [[nodiscard]] boot_time boot_now();
+
+/// Begins the variable with the path of the command's state file, which has a directory of its own.
+inline constexpr std::string_view state_variable = "PAXTOR_STATE=";
 
 /// What the guard tells the holder.
 struct guard_event {

@@ -5,6 +5,8 @@
 #include <csignal>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
+#include <system_error>
 #include <utility>
 
 #include <fcntl.h>
@@ -34,6 +36,14 @@ constexpr int looks_at_dying = 5;
 constexpr int look_at_holder_ms = 50;
 /// A wait stands still while the machine sleeps, and the deadline does not.
 constexpr int look_at_clock_ms = 100;
+
+/// Empty: these variables, each ended by a NUL, name no state file.
+std::filesystem::path state_directory_in(const std::string& variables) {
+  const auto at = ('\0' + variables).find('\0' + std::string{state_variable});
+  if (at == std::string::npos)
+    return {};
+  return std::filesystem::path{variables.c_str() + at + state_variable.size()}.parent_path();
+}
 
 class guard_process {
 public:
@@ -82,6 +92,7 @@ private:
   int looks_at_holder_ = 0;
   kill_group members_; ///< the command and all that it starts, if there can be one
   std::vector<std::pair<guard_event::kind, pid_t>> named_;
+  std::filesystem::path state_directory_;
 };
 
 int guard_process::run() {
@@ -123,6 +134,9 @@ int guard_process::run() {
       tell(guard_event::kind::all_gone, killed_ ? 1 : 0);
       // Only an empty control group can be removed.
       evict_helpers();
+      // G7: nobody saves the state of a command that was killed.
+      if (std::error_code ignored; (killed_ || !open_) && !state_directory_.empty())
+        std::filesystem::remove_all(state_directory_, ignored);
       return 0;
     }
   }
@@ -191,6 +205,7 @@ void guard_process::take(const guard_order& order, const std::string& text) {
 void guard_process::start(const std::string& variables, bool share_group) {
   if (pid_ > 0 || failed_ || killed_)
     return;
+  state_directory_ = state_directory_in(variables);
   // A later deadline may be told in the same breath.
   if (overdue())
     return kill_everything();

@@ -24,6 +24,7 @@
 #include "tools/cli/progress.hpp"
 #include "tools/cli/temporary_directory.hpp"
 #include "tools/cli/text.hpp"
+#include "tools/lock_runner/guard.hpp"
 
 namespace paxtor::tools {
 
@@ -91,7 +92,7 @@ std::string job_options::problem() const {
 }
 
 std::string job_options::sample_variable() {
-  return "PAXTOR_STATE=" + state_directory_pattern() + state_file_name;
+  return std::string{state_variable} + state_directory_pattern() + state_file_name;
 }
 
 job_state::job_state(job_options options, client& node, signals& incoming, grant held,
@@ -121,7 +122,8 @@ std::optional<verdict> job_state::begin(std::vector<std::string>& variables) {
     }
     if (options_.with_file) {
       write_file();
-      std::ranges::replace(variables, job_options::sample_variable(), "PAXTOR_STATE=" + file());
+      std::ranges::replace(variables, job_options::sample_variable(),
+                           std::string{state_variable} + file());
     }
     if (options_.at_most_once)
       save(with_mark());
@@ -150,6 +152,8 @@ verdict job_state::finish(verdict outcome) {
     auto next = with_mark();
     if (options_.with_file)
       read_file(next);
+    // The save may wait for long, and the guard has ended (G7).
+    remove_file();
     save(next);
   } catch (const failure& error) {
     summarize("failed", "the command succeeded, but saving its state failed");

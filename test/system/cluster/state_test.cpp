@@ -226,6 +226,16 @@ TEST_CASE("lock --state: the file is saved with the mark, and only after a succe
   check_refused(run("true"), 1, "another program");
 }
 
+TEST_CASE("lock --state: a killed holder leaves no directory behind") {
+  one_voter cluster;
+  const auto holder = cluster.mark.start(
+    one_voter::job({"--state"}, R"(echo "$PAXTOR_STATE"; exec sleep 1000)"), cluster.variables());
+  const std::filesystem::path file = holder->read_line(in_time).value_or("");
+  REQUIRE(std::filesystem::exists(file));
+  holder->kill_now();
+  CHECK(eventually(in_time, [&] { return !std::filesystem::exists(file.parent_path()); }));
+}
+
 TEST_CASE("lock --once: a job that loses the cluster before its mark is saved ends with 76") {
   one_voter cluster;
   const auto pid = std::to_string(cluster.voter->pid());
