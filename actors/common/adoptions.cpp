@@ -11,6 +11,7 @@
 #include <caf/system_messages.hpp>
 
 #include "actors/common/instance_state.hpp"
+#include "net/caf/runtime/linked_actors.hpp"
 #include "net/caf/runtime/version.hpp"
 
 namespace paxtor::actors {
@@ -75,13 +76,20 @@ void count_lost_messages(const caf::strong_actor_ptr& child,
     net::count_unhandled(child, [instance](auto count) { instance->count_lost_by_child(count); });
 }
 
-void on_member_exited(const caf::actor_system* system, local_actor_id actor) {
+void kill_member(const caf::strong_actor_ptr& member) {
+  include_linked_workers(member, caf::message_priority::high);
+  net::kill(member);
+}
+
+/// `event` is `on_exited` or `on_survived`.
+void report_member(const caf::actor_system* system, local_actor_id actor,
+                   void (session::owner_groups::*event)(local_actor_id)) {
   auto& directory = directory_of_adoptions();
   std::unique_lock guard{directory.mutex};
   auto& adoptions = directory.systems.at(system);
   // A child that ends by itself takes its own children along, which is no loss of the instance.
   const auto instance = adoptions.members.at(actor).instance;
-  adoptions.groups.on_exited(actor);
+  (adoptions.groups.*event)(actor);
   const auto output = adoptions.groups.take_output();
   const auto to_kill = adoptions.handles_of(output.kill);
   std::vector<system_adoptions::member> ended;
@@ -93,7 +101,7 @@ void on_member_exited(const caf::actor_system* system, local_actor_id actor) {
   guard.unlock();
   for (const auto& child : to_kill) {
     count_lost_messages(child, instance);
-    net::kill(child);
+    kill_member(child);
   }
   for (const auto& root : ended)
     for (const auto& on_ended : root.on_ended)
@@ -102,15 +110,14 @@ void on_member_exited(const caf::actor_system* system, local_actor_id actor) {
 
 void watch_member(caf::actor_control_block& actor) {
   net::after_exit(*actor.get(), [system = actor.home_system, id = actor.id()](const caf::error&) {
-    on_member_exited(system, local_actor_id{id});
+    report_member(system, local_actor_id{id}, &session::owner_groups::on_exited);
   });
 }
 
-} // namespace
-
-session::owner_groups::refusal add_child(caf::actor_control_block& parent,
-                                         const caf::strong_actor_ptr& child,
-                                         std::shared_ptr<detail::instance_state> instance) {
+session::owner_groups::refusal add_member(caf::actor_control_block& parent,
+                                          const caf::strong_actor_ptr& child,
+                                          std::shared_ptr<detail::instance_state> instance,
+                                          bool is_linked) {
   const local_actor_id parent_id{parent.id()};
   const local_actor_id child_id{child->id()};
   auto& directory = directory_of_adoptions();
@@ -118,7 +125,8 @@ session::owner_groups::refusal add_child(caf::actor_control_block& parent,
   auto& adoptions = directory.systems[parent.home_system];
   const bool is_new_parent = !adoptions.groups.contains(parent_id);
   const bool is_new_child = !adoptions.groups.contains(child_id);
-  const auto refusal = adoptions.groups.adopt(parent_id, child_id);
+  const auto refusal = is_linked ? adoptions.groups.link(parent_id, child_id)
+                                 : adoptions.groups.adopt(parent_id, child_id);
   if (refusal != session::owner_groups::refusal::none)
     return refusal;
   adoptions.members[child_id].handle.reset(child.get());
@@ -128,19 +136,46 @@ session::owner_groups::refusal add_child(caf::actor_control_block& parent,
   }
   const auto to_kill = adoptions.handles_of(adoptions.groups.take_output().kill);
   // CAF does not wait for an instance, but its node does, and so for its children too.
-  const auto to_hide = adoptions.instance_of(parent_id)
+  const auto to_hide = !is_linked && adoptions.instance_of(parent_id)
                          ? adoptions.handles_of(adoptions.groups.group_of(child_id))
                          : std::vector<caf::strong_actor_ptr>{};
   guard.unlock();
-  if (is_new_parent)
-    watch_member(parent);
+  // The child first: a parent that has ended kills it at once.
   if (is_new_child)
     watch_member(*child);
+  if (is_new_parent)
+    watch_member(parent);
   for (const auto& member : to_kill)
-    net::kill(member);
+    kill_member(member);
   for (const auto& member : to_hide)
     net::hide_from_shutdown(member);
   return refusal;
+}
+
+std::function<void()> add_linked_worker(caf::actor_control_block& parent, const caf::error& reason,
+                                        const caf::strong_actor_ptr& worker) {
+  // No actor survives the kill that a link passes on, but it would wait behind the whole mailbox.
+  const bool may_survive = !reason || reason != caf::exit_reason::kill;
+  if (add_member(parent, worker, nullptr, may_survive) != session::owner_groups::refusal::none)
+    return nullptr;
+  include_linked_workers(worker, caf::message_priority::high);
+  if (!may_survive)
+    return nullptr;
+  return [system = worker->home_system, id = local_actor_id{worker->id()}] {
+    report_member(system, id, &session::owner_groups::on_survived);
+  };
+}
+
+} // namespace
+
+session::owner_groups::refusal add_child(caf::actor_control_block& parent,
+                                         const caf::strong_actor_ptr& child,
+                                         std::shared_ptr<detail::instance_state> instance) {
+  return add_member(parent, child, std::move(instance), false);
+}
+
+void include_linked_workers(const caf::strong_actor_ptr& parent, caf::message_priority priority) {
+  net::find_workers_at_exit(parent, priority, add_linked_worker);
 }
 
 void fail_streams_of_children(const caf::abstract_actor& parent) {
@@ -155,7 +190,7 @@ net::actor_set kill_with_children(const caf::strong_actor_ptr& root) {
   fail_streams_of_children(*root->get());
   net::actor_set blocking;
   const auto kill = [&blocking](const caf::strong_actor_ptr& member) {
-    net::kill(member);
+    kill_member(member);
     if (net::blocks(member))
       blocking.insert(member.get());
   };

@@ -11,6 +11,7 @@
 #include <caf/actor_addr.hpp>
 #include <caf/actor_control_block.hpp>
 #include <caf/fwd.hpp>
+#include <caf/message_priority.hpp>
 
 #include "libpaxtor/session/client/owner_groups.hpp"
 #include "net/caf/runtime/types.hpp"
@@ -33,8 +34,12 @@ add_child(caf::actor_control_block& parent, const caf::strong_actor_ptr& child,
 /// and so complete its streams.
 void fail_streams_of_children(const caf::abstract_actor& parent);
 
-/// Kills `root` and all that it has adopted. Returns the blocking actors among them, which must end
-/// by themselves. It runs no destructor of the user's (F6).
+/// Call it right before `parent` is sent an exit message of this priority. Its group then also
+/// waits for its linked workers, until each has ended or has survived the link's exit message.
+void include_linked_workers(const caf::strong_actor_ptr& parent, caf::message_priority priority);
+
+/// Kills `root`, all that it has adopted, and their linked workers. Returns the blocking actors
+/// among them, which must end by themselves. It runs no destructor of the user's (F6).
 net::actor_set kill_with_children(const caf::strong_actor_ptr& root);
 
 /// Calls `on_ended` when the last member of the group has ended, or at once if it has.

@@ -434,6 +434,8 @@ void host_actor::carry_out(const session::host_output::ask_to_exit& output) {
     }
     fail_streams_of_children(*running.actor->get());
   }
+  include_linked_workers(running.actor, output.overtakes ? caf::message_priority::high
+                                                         : caf::message_priority::normal);
   auto exit = caf::make_message(caf::exit_msg{address(), caf::exit_reason::user_shutdown});
   if (output.overtakes)
     return net::send_ahead(running.actor, exit);

@@ -82,8 +82,8 @@ private:
 bool children_wait_for_messages(const caf::abstract_actor& parent) {
   bool all_wait = true;
   for (auto& child : children_of(parent)) {
-    all_wait =
-      all_wait && net::waits_for_message(child) && children_wait_for_messages(*child->get());
+    all_wait = all_wait && (net::has_ended(child.get()) || net::waits_for_message(child))
+               && children_wait_for_messages(*child->get());
     const net::guest last{std::move(child)};
   }
   return all_wait;
@@ -135,8 +135,11 @@ void host_actor::carry_out(const session::host_output::check_idle& output) {
 void host_actor::carry_out(const session::host_output::check_requests& output) {
   auto& running = instances_.at(output.instance);
   const auto& actor = *running.actor->get();
-  const bool is_blocked = net::waits_for_message(running.actor);
+  // Linked workers may be left, and one of them may await a reply of the next instance.
+  const bool has_ended = net::has_ended(running.actor.get());
+  const bool is_blocked = has_ended || net::waits_for_message(running.actor);
   auto reading = reading_of(running);
+  reading.has_children = reading.has_children || has_ended;
   reading.holds_lock =
     host_.is_offered(output.instance) && lock_holders_ && holds_lock(*lock_holders_, actor);
   reading.is_blocked = is_blocked;

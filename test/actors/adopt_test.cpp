@@ -27,6 +27,19 @@ void fail(self_ptr self) {
   self->quit(caf::sec::runtime_error);
 }
 
+caf::actor linked_worker_of(const caf::actor& parent) {
+  caf::actor worker;
+  const auto spawn = [&](self_ptr self) {
+    worker = self->spawn<caf::detached + caf::linked>(puppet);
+  };
+  REQUIRE(ask(parent, spawn).ok());
+  return worker;
+}
+
+struct short_moves : stage {
+  short_moves() : stage(1s) {}
+};
+
 /// CAF 0.17 looks for urgent messages after every three others.
 constexpr int most_jobs_after_kill = 3;
 
@@ -114,6 +127,83 @@ TEST_CASE_FIXTURE(stage, "adopt: children are killed while their parent is busy,
   const auto refused = paxtor::join(*host.sys, again);
   REQUIRE(!refused);
   CHECK(paxtor::describe(refused.error()).find("are still running") != std::string::npos);
+}
+
+TEST_CASE_FIXTURE(stage, "adopt: the linked workers of a killed owner are killed, and guarded") {
+  caf::actor root;
+  SUBCASE("of a lock") {
+    take_lock(root = host.sys->spawn(puppet), "k");
+  }
+  SUBCASE("of a singleton") {
+    root = voter.api.name("k", "puppet");
+  }
+  const auto worker = linked_worker_of(root);
+  const auto slow = linked_worker_of(worker);
+  const gate busy;
+  busy.hold(slow);
+  tell(slow, job, 100);
+  leave_abruptly(host.api);
+  CHECK(eventually([&] { return has_ended(worker); }));
+  auto again = cluster.client_options("host");
+  again.join_timeout = 300ms;
+  const auto refused = paxtor::join(*host.sys, again);
+  REQUIRE(!refused);
+  CHECK(paxtor::describe(refused.error()).find("are still running") != std::string::npos);
+  busy.open();
+  CHECK(eventually([&] { return has_ended(slow); }));
+  CHECK(jobs <= most_jobs_after_kill);
+}
+
+TEST_CASE_FIXTURE(stage, "adopt: the next instance waits for the mailboxes of linked workers") {
+  const auto handle = host.api.name("k", "puppet");
+  const auto first = context_of(handle);
+  const auto worker = linked_worker_of(handle);
+  const auto slow = linked_worker_of(worker);
+  const gate busy;
+  busy.hold(slow);
+  tell(slow, job, 100);
+  first.retire();
+  REQUIRE(eventually([&] { return has_ended(worker); }));
+  std::atomic<int> jobs_at_start = -1;
+  tell(handle, [&](self_ptr) { jobs_at_start = has_ended(slow) ? jobs.load() : 0; });
+  let_time_pass();
+  busy.open();
+  REQUIRE(ask(handle).ok());
+  CHECK(jobs_at_start == 100);
+}
+
+TEST_CASE_FIXTURE(stage, "adopt: a linked actor that traps exits, or is older, holds up nothing") {
+  const auto older = host.sys->spawn<caf::detached>(puppet);
+  const auto handle = host.api.name("k", "puppet");
+  const auto first = context_of(handle);
+  const auto younger = linked_worker_of(handle);
+  for (const auto& actor : {older, younger})
+    REQUIRE(ask(actor, [](self_ptr self) { self->set_exit_handler([](caf::exit_msg&) {}); }).ok());
+  REQUIRE(ask(handle, [&](self_ptr self) { self->link_to(older); }).ok());
+  const gate busy;
+  busy.hold(older);
+  first.retire();
+  REQUIRE(eventually([&] { return !first.valid(); }));
+  CHECK(context_of(handle).token() != first.token());
+  busy.open();
+  CHECK(ask(older).ok());
+  CHECK(ask(younger).ok());
+}
+
+TEST_CASE_FIXTURE(short_moves, "adopt: a linked worker that awaits the next instance is killed") {
+  const auto handle = host.api.name("k", "puppet");
+  const auto first = context_of(handle);
+  const auto worker = linked_worker_of(handle);
+  const gate busy;
+  busy.hold(worker);
+  tell(worker, [&](self_ptr self) {
+    self->request(handle, caf::infinite, caf::get_atom_v, message_for({})).await([](bool) {});
+  });
+  first.retire();
+  REQUIRE(eventually([&] { return !first.valid(); }));
+  busy.open();
+  CHECK(context_of(handle).token() != first.token());
+  CHECK(has_ended(worker));
 }
 
 TEST_CASE_FIXTURE(stage, "adopt: no instance starts beside the child of the one before") {

@@ -60,6 +60,30 @@ TEST_CASE_FIXTURE(family, "F9: a stop kills the children at once, and still wait
   expect({}, {root});
 }
 
+TEST_CASE_FIXTURE(family, "F9: a group waits for a linked child, and only a stop kills it") {
+  REQUIRE(groups.link(root, child) == refusal::none);
+  REQUIRE(groups.link(root, other) == refusal::none);
+  groups.on_survived(child);
+  groups.on_exited(root);
+  groups.on_exited(grandchild);
+  groups.on_exited(child);
+  expect({child, grandchild}, {grandchild, child});
+  SUBCASE("it survives") {
+    groups.on_survived(other);
+    expect({}, {root});
+    groups.on_exited(other);
+    expect({}, {other});
+  }
+  SUBCASE("it is killed") {
+    groups.stop(root);
+    groups.on_survived(other);
+    expect({other}, {});
+    groups.on_exited(other);
+    expect({}, {other, root});
+  }
+  CHECK(groups.empty());
+}
+
 TEST_CASE_FIXTURE(family, "F9: a group that stops kills a new member, and waits for it") {
   groups.on_exited(root);
   groups.stop(root);

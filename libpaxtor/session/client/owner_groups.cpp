@@ -7,24 +7,44 @@
 namespace paxtor::session {
 
 auto owner_groups::adopt(local_actor_id parent, local_actor_id child) -> refusal {
+  return add(parent, child, false);
+}
+
+auto owner_groups::link(local_actor_id parent, local_actor_id child) -> refusal {
+  return add(parent, child, true);
+}
+
+auto owner_groups::add(local_actor_id parent, local_actor_id child, bool is_linked) -> refusal {
   if (const auto earlier = parent_of(child); earlier.valid())
     return earlier == parent ? refusal::none : refusal::has_parent;
   for (auto ancestor = parent; ancestor.valid(); ancestor = parent_of(ancestor))
     if (ancestor == child)
       return refusal::cycle;
   members_[child].parent = parent;
+  members_[child].is_linked = is_linked;
   auto& adopter = members_[parent];
   adopter.children.insert(child);
-  if (adopter.state != phase::running)
+  if (adopter.state == phase::stopping || (adopter.state == phase::exited && !is_linked))
     kill_group(child);
   return refusal::none;
 }
 
+void owner_groups::on_survived(local_actor_id child) {
+  const auto known = members_.find(child);
+  if (known == members_.end() || known->second.state != phase::running
+      || !std::exchange(known->second.is_linked, false))
+    return;
+  const auto parent = std::exchange(known->second.parent, {});
+  members_.at(parent).children.erase(child);
+  end_empty_groups(parent);
+}
+
 void owner_groups::stop(local_actor_id root) {
   const auto known = members_.find(root);
-  if (known == members_.end() || known->second.state != phase::running)
+  if (known == members_.end())
     return;
-  known->second.state = phase::stopping;
+  if (known->second.state == phase::running)
+    known->second.state = phase::stopping;
   kill_group(root);
 }
 
@@ -38,13 +58,20 @@ void owner_groups::kill_group(local_actor_id root) {
 }
 
 void owner_groups::on_exited(local_actor_id actor) {
-  stop(actor);
-  auto last = members_.find(actor);
-  if (last == members_.end())
+  const auto known = members_.find(actor);
+  if (known == members_.end())
     return;
-  last->second.state = phase::exited;
+  known->second.state = phase::exited;
+  for (const auto child : known->second.children)
+    if (!members_.at(child).is_linked)
+      kill_group(child);
   if (canary("OWNER_ENDS_BEFORE_CHILDREN"))
-    last->second.children.clear();
+    known->second.children.clear();
+  end_empty_groups(actor);
+}
+
+void owner_groups::end_empty_groups(local_actor_id actor) {
+  auto last = members_.find(actor);
   while (last->second.state == phase::exited && last->second.children.empty()) {
     const auto ended = members_.extract(last);
     output_.ended.push_back(ended.key());

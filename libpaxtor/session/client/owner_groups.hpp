@@ -15,7 +15,8 @@ namespace paxtor::session {
 
 /// The adoptions among the actors of one actor system. An actor's *group* is the actor itself and
 /// the groups of its children. A group runs until its root exits or is stopped. Then all members
-/// are killed, and the group has ended when the last has exited.
+/// are killed, and the group has ended when the last has exited. Only a linked child may first
+/// handle its mailbox, as CAF promises.
 ///
 /// It does not know who owns a key. So an actor may adopt before its grant, and a child may own a
 /// key of its own. An actor without parent and children is not kept: its exit is its group's end.
@@ -33,6 +34,11 @@ public:
   /// A repeated adoption changes nothing. A group that stops kills its new member at once.
   /// REQUIRES: unless it is refused, `on_exited` follows for each actor that was not kept before.
   [[nodiscard]] refusal adopt(local_actor_id parent, local_actor_id child);
+  /// `parent` exits, and a link sends `child` an exit message. The group waits for the child, and
+  /// only `stop` kills it. An earlier adoption stays as it is. REQUIRES: as `adopt`.
+  [[nodiscard]] refusal link(local_actor_id parent, local_actor_id child);
+  /// A linked child has handled the exit message, and lives on. It leaves its parent's group.
+  void on_survived(local_actor_id child);
   /// The caller kills `root`. Its children do not wait for that, because its handler may be slow.
   void stop(local_actor_id root);
   /// The actor runs no more code. An actor that is not kept is ignored.
@@ -53,14 +59,18 @@ public:
 private:
   enum class phase : std::uint8_t { running, stopping, exited };
 
-  /// Unless it is running, none of its children is.
+  /// Unless it is running, none of its adopted children is.
   struct member {
     phase state = phase::running;
+    bool is_linked = false;
     local_actor_id parent;
     std::set<local_actor_id> children;
   };
 
+  [[nodiscard]] refusal add(local_actor_id parent, local_actor_id child, bool is_linked);
   void kill_group(local_actor_id root);
+  /// Ends the group of `actor` if nothing of it is left, and then those of its ancestors.
+  void end_empty_groups(local_actor_id actor);
 
   std::map<local_actor_id, member> members_;
   output output_;
