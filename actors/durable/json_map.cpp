@@ -91,7 +91,13 @@ void json_map::put(const json& key, const void* value) const {
   auto bytes = format.encode_directly(value, false);
   // What `to_json` throws comes before all other errors.
   const enum_watch enums;
-  auto tree = bytes ? json{} : type_.to_json(value);
+  json tree;
+  try {
+    if (!bytes)
+      tree = type_.to_json(value);
+  } catch (const too_deep& error) {
+    refuse(error.what());
+  }
   if (const auto why = format.check_enums(enums); !why.empty())
     refuse(why);
   const auto name = checked_name(session::name_of_row(name_, key));

@@ -122,6 +122,13 @@ struct sample {
 struct tree_sample : sample {};
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(tree_sample, real, any)
 
+struct binder {
+  std::map<std::string, std::vector<nlohmann::json>> pages{};
+
+  friend void to_json(nlohmann::json& out, const binder& self) { out = self.pages; }
+  friend void from_json(const nlohmann::json& in, binder& self) { in.get_to(self.pages); }
+};
+
 } // namespace saved_value_test
 
 PAXTOR_MESSAGE(saved_value_test::sample, real, any)
@@ -162,7 +169,7 @@ struct with_all_kinds {
 static_assert(!detail::has_visitable_members<with_uncounted>());
 static_assert(!detail::has_visitable_members<with_union>());
 static_assert(!detail::has_visitable_members<with_base>());
-static_assert(!detail::enum_finder<8, true>::finds<coat>());
+static_assert(!detail::part_finder<detail::named_enums<true>>::finds<coat>());
 static_assert(detail::enum_check_of<std::map<int, number>>() == nullptr);
 
 caf::behavior painter(paxtor::durable<house>* self) {
@@ -215,7 +222,34 @@ caf::behavior keeper(paxtor::durable<State>* self) {
   }};
 }
 
+void put_into(nlohmann::json& state, nlohmann::json tree) {
+  state = std::move(tree);
+}
+void put_into(sample& state, nlohmann::json tree) {
+  state.any = std::move(tree);
+}
+void put_into(binder& state, nlohmann::json tree) {
+  state.pages["first"].push_back(std::move(tree));
+}
+
+template <class State>
+caf::behavior nester(paxtor::durable<State>* self) {
+  return {[self](const std::string& place, int levels) {
+    const auto count = static_cast<std::size_t>(levels);
+    State row{};
+    put_into(place == "struct" ? self->edit() : row,
+             nlohmann::json::parse(std::string(count, '[') + std::string(count, ']')));
+    if (place == "row")
+      self->template map<int, State>("rows").put(1, row);
+    return levels;
+  }};
+}
+
 void configure_painter(caf::actor_system_config& config, paxtor::node_options& /*options*/) {
+  paxtor::add_durable_type(config, "deep json", nester<nlohmann::json>);
+  paxtor::add_durable_type(config, "deep message", nester<sample>);
+  paxtor::add_durable_type(config, "deep macro", nester<tree_sample>);
+  paxtor::add_durable_type(config, "deep to_json", nester<binder>);
   paxtor::add_durable_type(config, "real", keeper<double>);
   paxtor::add_durable_type(config, "named", keeper<sample>);
   paxtor::add_durable_type(config, "tree", keeper<tree_sample>);
@@ -262,6 +296,23 @@ TEST_CASE("saved value: a class's macro finds an enum that reports nothing") {
     CHECK(node.request<int>(it, place, 1) == 1);
   }
   CHECK(node.request<int>(it, std::string{"class and unsaved"}, 2) == 2);
+}
+
+TEST_CASE("saved value: JSON that is too deep to be copied is refused") {
+  paxtor::testing::test_cluster cluster{{.voters = 1, .nodes = 1, .configure = configure_painter}};
+  auto& node = cluster.node("n1");
+  for (const std::string type : {"deep json", "deep message", "deep macro", "deep to_json"}) {
+    for (const std::string place : {"struct", "row"}) {
+      CAPTURE(type);
+      CAPTURE(place);
+      const auto it = node.cluster().name(type, type);
+      const auto refused = node.request<int>(it, place, 200'000);
+      REQUIRE_FALSE(refused);
+      CHECK(paxtor::code_of(refused.error()) == paxtor::errc::invalid);
+      CHECK(paxtor::describe(refused.error()).find("deeper than 100 levels") != std::string::npos);
+      CHECK(node.request<int>(it, place, 90) == 90);
+    }
+  }
 }
 
 TEST_CASE("saved value: only the very bytes of the default are not stored") {

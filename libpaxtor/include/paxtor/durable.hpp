@@ -411,10 +411,12 @@ private:
   }
 
   [[nodiscard]] static nlohmann::json json_of([[maybe_unused]] const T& value) {
-    if constexpr (!has_json())
-      return nlohmann::json::object();
-    else
+    if constexpr (has_json()) {
+      detail::check_depth(value);
       return value;
+    } else {
+      return nlohmann::json::object();
+    }
   }
 
   [[nodiscard]] nlohmann::json state_to_json() const override { return json_of(state_); }

@@ -85,6 +85,7 @@ struct row_conversions {
     return *static_cast<std::optional<Value>*>(row);
   }
   static nlohmann::json to_json(const void* value) {
+    detail::check_depth(*static_cast<const Value*>(value));
     return nlohmann::json(*static_cast<const Value*>(value));
   }
   static void from_json(const nlohmann::json& json, void* row) {

@@ -22,6 +22,10 @@ enum_watch::~enum_watch() {
   innermost_enum_watch = outer_;
 }
 
+bool enum_watch::exists() {
+  return innermost_enum_watch != nullptr;
+}
+
 void enum_watch::note_text(const std::string& why) {
   for (const auto* watch = innermost_enum_watch; watch != nullptr; watch = watch->outer_)
     if (watch->why_.empty())

@@ -5,12 +5,16 @@
 /// shows no trace of that. So this header defines the macro again, with the same conversions, and
 /// lets it report such a value. For an enum that was declared before this header, it also looks for
 /// such values in the C++ object itself, and in each field that nlohmann's struct macros write.
+///
+/// The same search finds JSON that is too deep to be copied.
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
 #include <exception>
 #include <memory>
+#include <stdexcept>
 #include <string>
 #include <tuple>
 #include <type_traits>
@@ -43,6 +47,8 @@ public:
 
   /// Empty if there was none.
   [[nodiscard]] const std::string& why() const { return why_; }
+  /// True while Paxtor converts a value on this thread.
+  [[nodiscard]] static bool exists();
   static void note(const char* type, std::int64_t value);
   /// Notes what `check` throws. It is spared if nobody watches.
   static void run_check(enum_check check, const void* value);
@@ -119,17 +125,36 @@ concept tells_enum_watch = requires(Enum value) {
   paxtor_tells_enum_watch(value);
 };
 
-/// Spares the search the parts that cannot have such an enum. It stops at `Depth` 0, because a type
-/// may contain itself. With `OnlySilent`, an enum that tells the watch itself does not count.
-template <int Depth, bool OnlySilent = false>
-struct enum_finder {
-  template <class Field>
-  static constexpr bool finds() {
-    using T = std::remove_cvref_t<Field>;
-    using inner = enum_finder<Depth - 1, OnlySilent>;
+/// With `OnlySilent`, an enum that tells the watch itself does not count.
+template <bool OnlySilent>
+struct named_enums {
+  template <class T>
+  static constexpr bool include() {
     if constexpr (std::is_enum_v<T>)
       return json_convertible<T> && !json_probe::has_default_conversion<T>()
              && !(OnlySilent && tells_enum_watch<T>);
+    else
+      return false;
+  }
+};
+
+struct json_trees {
+  template <class T>
+  static constexpr bool include() {
+    return std::is_same_v<T, nlohmann::json> || std::is_same_v<T, nlohmann::ordered_json>;
+  }
+};
+
+/// Spares a search the parts that cannot have a `Wanted` type. It stops at `Depth` 0, because a
+/// type may contain itself.
+template <class Wanted, int Depth = 8>
+struct part_finder {
+  template <class Field>
+  static constexpr bool finds() {
+    using T = std::remove_cvref_t<Field>;
+    using inner = part_finder<Wanted, Depth - 1>;
+    if constexpr (Wanted::template include<T>())
+      return true;
     else if constexpr (std::is_array_v<T>)
       return finds<std::remove_extent_t<T>>();
     else if constexpr (!is_complete_class<T>)
@@ -158,7 +183,55 @@ struct enum_finder {
 };
 
 template <class T>
-inline constexpr bool may_hold_named_enum = enum_finder<8>::finds<T>();
+inline constexpr bool may_hold_named_enum = part_finder<named_enums<false>>::finds<T>();
+
+/// nlohmann::json copies a tree by recursion, so a deep one overflows the stack. This bound is far
+/// above the limit of a saved value, because the search also meets members that are not saved.
+inline constexpr int max_copied_depth = 1000;
+
+struct too_deep : std::runtime_error {
+  too_deep() : std::runtime_error("the value is nested deeper than 100 levels") {}
+};
+
+/// It leaves out a PAXTOR_MESSAGE, which checks each field when it writes it.
+template <class T>
+bool is_too_deep([[maybe_unused]] const T& value, [[maybe_unused]] int levels_left) {
+  if constexpr (named_message<T> || !part_finder<json_trees>::finds<T>()) {
+    return false;
+  } else {
+    const auto any_of = [levels_left](const auto&... parts) {
+      return levels_left == 0 || (detail::is_too_deep(parts, levels_left - 1) || ...);
+    };
+    if constexpr (json_trees::include<T>())
+      return value.is_structured() && std::any_of(value.begin(), value.end(), any_of);
+    else if constexpr (is_optional_field<T> || is_owning_pointer<T>)
+      return value && any_of(*value);
+    else if constexpr (std::is_array_v<T> || owns_items<T>)
+      return std::any_of(std::begin(value), std::end(value), any_of);
+    else if constexpr (is_variant<T>)
+      return !value.valueless_by_exception() && std::visit(any_of, value);
+    else
+      return detail::visit_parts(value, any_of);
+  }
+}
+
+/// Call it before `value` is converted to JSON. Throws `too_deep`.
+template <class T>
+void check_depth(const T& value) {
+  if (detail::is_too_deep(value, max_copied_depth))
+    throw too_deep{};
+}
+
+/// The same for a field of nlohmann's struct macros. The program's own conversions have no bound.
+template <class Json, class T>
+void check_field_depth([[maybe_unused]] Json& object, [[maybe_unused]] const T& field) {
+  if constexpr (part_finder<json_trees>::finds<T>()) {
+    if (enum_watch::exists() && detail::is_too_deep(field, max_copied_depth)) {
+      object = nullptr; // As in write_field.
+      throw too_deep{};
+    }
+  }
+}
 
 /// The standard's traits say that any container can be copied, whatever it holds.
 template <int Depth>
@@ -285,7 +358,7 @@ constexpr enum_check enum_check_of() {
 
 template <class T>
 void watch_field([[maybe_unused]] const T& field) {
-  if constexpr (enum_finder<8, true>::finds<T>())
+  if constexpr (part_finder<named_enums<true>>::finds<T>())
     enum_watch::run_check(enum_check_of<T>(), std::addressof(field));
 }
 
@@ -294,6 +367,7 @@ void watch_field([[maybe_unused]] const T& field) {
 // NOLINTBEGIN(bugprone-macro-parentheses, *-avoid-c-arrays): as in nlohmann's own.
 #undef NLOHMANN_JSON_TO
 #define NLOHMANN_JSON_TO(field)                                                                    \
+  ::paxtor::detail::check_field_depth(nlohmann_json_j, nlohmann_json_t.field);                     \
   nlohmann_json_j[#field] = nlohmann_json_t.field;                                                 \
   ::paxtor::detail::watch_field(nlohmann_json_t.field);
 

@@ -69,6 +69,10 @@ Time time_of_ticks(typename Time::rep ticks) {
   return Time{std::chrono::duration<typename Time::rep, typename Time::period>{ticks}};
 }
 
+/// field_enums.hpp defines it.
+template <class T>
+void check_depth(const T& value);
+
 template <class T>
 void write_as_json(nlohmann::json& json, const void* field) {
   const auto& value = *static_cast<const T*>(field);
@@ -76,6 +80,7 @@ void write_as_json(nlohmann::json& json, const void* field) {
     if (value)
       write_as_json<typename T::value_type>(json, &*value);
   } else if constexpr (json_convertible<T>) {
+    detail::check_depth(value);
     json = value;
   } else if constexpr (is_time_field<T>) {
     json = detail::ticks_of(value);
