@@ -2,6 +2,7 @@
 
 #include "libpaxtor/session/durable/unknown_data.hpp"
 
+#include <algorithm>
 #include <cmath>
 #include <cstdint>
 #include <map>
@@ -39,14 +40,27 @@ struct price {
   }
 };
 
+/// Its `from_json` clamps a number.
+struct discount {
+  int percent = 0;
+
+  friend void to_json(json& out, const discount& value) { out = value.percent; }
+  friend void from_json(const json& in, discount& value) {
+    value.percent = std::clamp(in.get<int>(), 0, 100);
+  }
+};
+
 struct hall {
+  std::set<std::uint16_t> rows;
+  std::vector<discount> discounts;
   std::vector<seat> seats;
   std::map<std::string, seat> boxes;
   std::set<stage> stages;
   std::vector<price> prices;
   double rating = 0;
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(hall, seats, boxes, stages, prices, rating)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(hall, rows, discounts, seats, boxes, stages, prices,
+                                                rating)
 
 namespace {
 
@@ -92,6 +106,15 @@ TEST_CASE("C9: an unknown field in a list, or an unknown enum value, is refused"
         == R"(it does not know the value "refunded" at /boxes/a/state)");
   CHECK(refusal_of(R"({"stages":["open","refunded"]})").ends_with("at /stages/1"));
   CHECK(refusal_of(R"({"prices":[{"euros":1,"vat":7}]})").ends_with("/prices/0/vat"));
+}
+
+TEST_CASE("C9: an integer that does not fit its field is refused") {
+  CHECK(refusal_of(R"({"boxes":{"a":{"number":5000000000}}})")
+        == "its type cannot hold the number 5000000000 at /boxes/a/number");
+  CHECK(refusal_of(R"({"seats":[{"number":-3000000000}]})").ends_with("at /seats/0/number"));
+  CHECK(refusal_of(R"({"rows":[7,65537]})").ends_with("65537 at /rows/1"));
+  CHECK(refusal_of(R"({"rows":[256,0]})").empty());
+  CHECK(refusal_of(R"({"discounts":[356,-256,257,1]})").empty());
 }
 
 TEST_CASE("C9: what the struct reorders, converts or defaults is not unknown") {

@@ -16,8 +16,8 @@ namespace paxtor::session {
 /// Carries such data from the value that an instance has loaded into the values that it saves.
 ///
 /// A field is found again by the names of the objects around it. An element of a list has no name,
-/// and handlers would take an unknown enum value for another one. So a value that has either must
-/// not run in this release at all.
+/// and handlers would take an unknown enum value, or an integer that does not fit, for another one.
+/// So a value that has any of these must not run in this release at all.
 class unknown_data {
 public:
   /// Converts a value to the user's struct, and back. It may throw.
