@@ -13,6 +13,7 @@
 
 #include <fcntl.h>
 #include <sched.h>
+#include <sqlite3.h>
 #include <sys/mount.h>
 #include <unistd.h>
 
@@ -49,6 +50,37 @@ states_by_row states_at(archive_reader& reader, std::uint64_t moment) {
     });
   return all;
 }
+
+/// SQLite's default file system while it lives. It counts the syncs of write-ahead logs.
+struct log_sync_counter {
+  static inline int syncs = 0;
+  static inline sqlite3_vfs* real = nullptr;
+  static inline const sqlite3_io_methods* real_methods = nullptr;
+  static inline sqlite3_io_methods methods{};
+  sqlite3_vfs shim = *(real = sqlite3_vfs_find(nullptr));
+
+  log_sync_counter() {
+    shim.zName = "counting";
+    shim.xOpen = [](sqlite3_vfs*, const char* name, sqlite3_file* file, int flags, int* out) {
+      const auto code = real->xOpen(real, name, file, flags, out);
+      if (code == SQLITE_OK && (flags & SQLITE_OPEN_WAL) != 0) {
+        methods = *(real_methods = std::exchange(file->pMethods, &methods));
+        methods.xSync = [](sqlite3_file* log, int kind) {
+          ++syncs;
+          return real_methods->xSync(log, kind);
+        };
+      }
+      return code;
+    };
+    sqlite3_vfs_register(&shim, 1);
+  }
+  ~log_sync_counter() {
+    sqlite3_vfs_unregister(&shim);
+    sqlite3_vfs_register(real, 1);
+  }
+  log_sync_counter(const log_sync_counter&) = delete;
+  log_sync_counter& operator=(const log_sync_counter&) = delete;
+};
 
 struct archived_world {
   explicit archived_world(std::uint64_t seed = 1, milliseconds kept = 24h) : keep(kept) {
@@ -165,6 +197,17 @@ TEST_CASE("archive: a key with thousands of versions has each of them, also afte
     w.writer->commit();
   w.writer->commit();
   CHECK(w.check_moments() == 7);
+}
+
+TEST_CASE("archive: each moment is synced, so a power failure loses none") {
+  const log_sync_counter counter;
+  archived_world w;
+  w.save("first");
+  for (const char* value : {"second", "third"}) {
+    const auto before = log_sync_counter::syncs;
+    w.save(value);
+    CHECK(log_sync_counter::syncs > before);
+  }
 }
 
 TEST_CASE("archive: it grows with the changes alone") {

@@ -12,8 +12,8 @@ namespace paxtor::tools {
 
 namespace {
 
-// A power failure may undo the last commits. That is safe, because their cursor goes with them.
-constexpr std::array archive_settings{"PRAGMA synchronous = NORMAL",
+// Each commit syncs: the cluster has only the present state, so it cannot repeat a lost moment.
+constexpr std::array archive_settings{"PRAGMA synchronous = FULL",
                                       "PRAGMA wal_autocheckpoint = 4096",
                                       "PRAGMA journal_size_limit = 67108864",
                                       "PRAGMA cache_size = -32768", "PRAGMA secure_delete = ON"};
