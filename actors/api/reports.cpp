@@ -528,7 +528,8 @@ void to_json(json& out, const rebalance_report& what) {
          {"next", shown_or_null(what.next)},
          {"failed", what.failed},
          {"last_failure", what.failed > 0 ? value_of(what.last_failure) : json(nullptr)},
-         {"hosts", std::move(hosts)}};
+         {"hosts", std::move(hosts)},
+         {"declined", what.declined}};
 }
 
 void to_json(json& out, const release_report& what) {

@@ -560,7 +560,7 @@ void host_actor::carry_out(const session::host_output::declined& output) {
     state.set_reason(stop_reason::none);
     state.set_exit_patience(std::chrono::milliseconds::max());
     state.allow_jobs();
-    log_.info("a move of the automatic rebalance is called off",
+    log_.info("a move of a rebalance is called off",
               {{"name", output.name.text()}, {"why", output.reason}});
   }
   send(agent_, registry::move_declined{{}, output.name, output.grant, output.offer, output.reason});

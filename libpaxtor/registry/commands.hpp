@@ -489,7 +489,8 @@ struct rebalance {
   std::uint64_t max_moving = 1;
   /// The canonical text of the last name that the step before has looked at; empty: a new pass.
   std::string after;
-  /// From `spared_plain_level` on, it moves and counts only types that `allows_rebalance`.
+  /// From `spared_plain_level` on, it moves and counts only types that `allows_rebalance`, and each
+  /// move is an offer.
   bool spares_plain = false;
 
   [[nodiscard]] static bool repeatable() { return true; }

@@ -15,7 +15,8 @@
 namespace paxtor::registry {
 
 /// Raised whenever the bytes change their meaning. It is part of each image. This one is written
-/// at feature level 7. It adds the owners that a wait is nested in (R3).
+/// at feature level 7. It adds the owners that a wait is nested in (R3), and the moves of an
+/// operator's rebalance that hosts have declined (R22).
 inline constexpr std::uint64_t level_7_image = 15;
 inline constexpr std::uint64_t image_version = level_7_image;
 /// Written at level 6. It adds offered moves, their setbacks, and the crashes of hosts (R22).

@@ -21,8 +21,9 @@ namespace paxtor::registry {
 /// - Level 6 adds image 14, moves that a host may decline, and the count of its crashes (R22).
 /// - Level 7 adds image 15, in which a wait names the owners that it is nested in (R3).
 ///   Keys that spell one id are one lock, and cannot be two singletons.
-///   An operator's rebalance can leave plain singletons alone (R22). Only its owner's node can
-///   erase an owned entry (F3). A drain counts the hand-overs that have lost work (R5).
+///   An operator's rebalance can leave plain singletons alone, and hosts may then decline its moves
+///   (R22). Only its owner's node can erase an owned entry (F3). A drain counts the hand-overs that
+///   have lost work (R5).
 inline constexpr std::uint64_t newest_level = 7;
 /// V1: a node has no session below this level. Lower levels only occur while an old log is applied,
 /// until the leader has raised the level.

@@ -34,6 +34,7 @@ enum class move_cause : std::uint8_t {
   rebalance,
   automatic_rebalance, ///< at level 5
   offer,               ///< the automatic rebalance from level 6 on: its host may decline
+  offered_rebalance,   ///< an operator's rebalance from level 7 on, unless it is forced: the same
 };
 
 /// An order that ends an instance so that the next one starts on another host.
@@ -165,6 +166,8 @@ struct singleton {
   bool woken = false;
   /// R22: an operator has moved it to this host. That counts only while it is there.
   session_id pinned_to;
+  /// R22: the last entry in which its host has declined a move of an operator's rebalance.
+  index declined_at;
   /// Open sessions that resolved the name and did not forget it.
   std::set<session_id> watchers;
 
@@ -190,7 +193,9 @@ struct singleton {
 
   /// R22: it is `ending` only if its host agrees.
   [[nodiscard]] bool is_offered() const {
-    return move() != nullptr && move()->cause == move_cause::offer;
+    return move() != nullptr
+           && (move()->cause == move_cause::offer
+               || move()->cause == move_cause::offered_rebalance);
   }
   /// An operator has stopped it, so its end is final.
   [[nodiscard]] bool is_stopped() const { return order() && order() != stop_order::restart; }

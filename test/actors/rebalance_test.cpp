@@ -6,6 +6,7 @@
 #include <thread>
 #include <utility>
 
+#include <paxtor/admin.hpp>
 #include <paxtor/durable.hpp>
 
 #include "libpaxtor/registry/commands.hpp"
@@ -152,6 +153,38 @@ TEST_CASE_FIXTURE(scale_out, "R22: an instance stays while a move would cost it 
   slow.open();
   CHECK(comes_to_move());
   CHECK(*runs == 1);
+}
+
+TEST_CASE("R22: an operator's rebalance leaves a lock holder where it is") {
+  const auto address = "127.0.0.1:" + std::to_string(free_ports(1).front());
+  paxtor::node_options options{.name = "a", .listen = address, .voters = {"a=" + address}};
+  options.ttl = 20s;
+  options.memory = options.first_start = true;
+  options.guardian = false;
+  nodes cluster{0};
+  const auto& voter = cluster.add(options);
+  const auto holder = voter.api.name("holder", "with-jobs");
+  const auto other = voter.api.name("other", "with-jobs");
+  const auto holder_token = stage::context_of(holder).token();
+  const auto other_token = stage::context_of(other).token();
+  const auto is_held = std::make_shared<std::atomic<bool>>();
+  tell(holder, [&](self_ptr self) {
+    voter.api.lock(self, "door").then([is_held](const paxtor::grant&) { *is_held = true; });
+  });
+  REQUIRE(eventually([&] { return is_held->load(); }));
+
+  options.name = "host";
+  options.listen = "127.0.0.1:0";
+  cluster.add(options);
+  const caf::scoped_actor self{*voter.sys};
+  paxtor::rebalance_report last;
+  REQUIRE(eventually([&] {
+    last = wait<paxtor::rebalance_report>(paxtor::admin{voter.api}.rebalance(self)).value;
+    return last.pass_complete && last.moving == 0;
+  }));
+  CHECK(last.declined == 1);
+  CHECK(stage::context_of(holder).token() == holder_token);
+  CHECK(stage::context_of(other).token() > other_token);
 }
 
 TEST_CASE_FIXTURE(scale_out, "R22: a host gets no moves if its address does not lead to it") {

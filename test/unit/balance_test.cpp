@@ -238,6 +238,38 @@ TEST_CASE_FIXTURE(fleet, "R22: an operator's rebalance leaves plain singletons a
   CHECK(spread("k") == loads{{"h1", 6}, {"h2", 6}});
 }
 
+TEST_CASE_FIXTURE(fleet, "R22: hosts may decline an operator's rebalance, which still ends") {
+  scale_out(8);
+  for (int i = 0; i < 7; ++i)
+    busy_keys.insert(key("k" + std::to_string(i)));
+  // As its callers do: until a whole pass finds nothing moving.
+  const auto rebalance_until_quiet = [this] {
+    rebalance_report step;
+    bool is_quiet = true;
+    for (int steps = 0; steps < 100; ++steps) {
+      step = answered<rebalance_report>(rebalance{from(caller), 2, step.next, true});
+      REQUIRE(reg.restore(reg.image()));
+      settle();
+      is_quiet = is_quiet && step.moving == 0;
+      if (step.pass_complete && std::exchange(is_quiet, true))
+        return step;
+    }
+    FAIL("the rebalance does not end");
+    return step;
+  };
+  CHECK(rebalance_until_quiet().declined == 7);
+  CHECK(spread() == loads{{"h1", 7}, {"h2", 1}});
+  CHECK(reg.balance().round.setbacks == 0);
+  SUBCASE("the next one asks again") {
+    busy_keys.clear();
+    CHECK(rebalance_until_quiet().declined == 7);
+  }
+  SUBCASE("a forced one does not ask") {
+    CHECK(rebalance_all() == 3);
+  }
+  CHECK(spread() == loads{{"h1", 4}, {"h2", 4}});
+}
+
 TEST_CASE("R22: below level 7, a rebalance moves plain singletons, as the voters of 0.9.0 do") {
   fleet w{spared_plain_level - 1};
   w.add("h1");

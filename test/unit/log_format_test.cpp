@@ -131,8 +131,8 @@ std::vector<answer_sample> answers() {
        voter_id{1}, slot{2}, slot{3}, paxtor::index{4}, 5, 6, blob{"c"}, slot{7}, {blob{"v"}}, {}},
      "920e9a010203040506c401630791c40176c400"},
     {control_report{}, "920f91c0"},
-    {rebalance_report{1, 2, true, "3", 4, {"1", "n2", "e"}, {{"n1", 5}}},
-     "9210970102c3a1330493a131a26e32a16581a26e3105"},
+    {rebalance_report{1, 2, true, "3", 4, {"1", "n2", "e"}, {{"n1", 5}}, 6},
+     "9210980102c3a1330493a131a26e32a16581a26e310506"},
     {std::optional{stored_state{
        state_kind::lock, "1", 2, at, 3, "t", 4, at, at, true, 5, {{"value", "v"}}, "s"}},
      "9211dc001401a13102ce0001117003a17404ce00011170ce00011170c30581a576616c7565a176a173a0"

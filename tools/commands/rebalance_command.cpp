@@ -46,8 +46,9 @@ std::string describe_move(const failed_move& failure) {
          + printable(failure.error.substr(is_loss ? prefix.size() : 0));
 }
 
-int finish_rebalance(const rebalance_args& args, rebalance_report report, std::uint64_t moved) {
-  report.begun = moved;
+int finish_rebalance(const rebalance_args& args, const rebalance_report& report) {
+  // The count of declines may include those of another operator's rebalance.
+  const auto moved = report.begun - std::min(report.begun, report.declined);
   if (args.given.json) {
     print_json(report);
   } else {
@@ -55,7 +56,12 @@ int finish_rebalance(const rebalance_args& args, rebalance_report report, std::u
     std::cout << "Moved " << moved << (moved == 1 ? " singleton.\n" : " singletons.\n");
   }
   flush_output();
-  if (moved == 0 && !args.force && !args.given.json)
+  if (args.force || args.given.json)
+    return exit_ok;
+  if (report.declined > 0)
+    mention("hosts have declined " + std::to_string(report.declined)
+            + " of the moves, which would cost a lock or work: try again later, or add --force");
+  else if (moved == 0)
     mention("plain singletons stay, because a move resets them: give their type the option "
             "rebalance, or add --force");
   return exit_ok;
@@ -66,26 +72,29 @@ int run_rebalance(const rebalance_args& args, std::chrono::milliseconds patience
   using namespace std::chrono_literals;
   const auto node = join_for_command(args.given, "rebalance");
   registry::rebalance step{{}, std::min(args.max_moving, args.rate), {}, !args.force};
-  std::optional<std::uint64_t> failed_before;
-  std::uint64_t moved = 0;
+  std::optional<rebalance_report> first;
+  std::uint64_t begun = 0;
   // A pass that found everything at rest and moved nothing is the last.
   bool quiet_pass = true;
   auto progressed = steady_clock::now();
   auto told = progressed;
   while (true) {
-    const auto report =
-      ask_cluster<rebalance_report>(*node, patience, [&](caf::event_based_actor* self) {
-        return detail::call_sender::send(node->api(), self,
-                                         detail::make_call(registry::command{step}, patience));
-      });
-    if (failed_before && report.failed > *failed_before)
+    auto report = ask_cluster<rebalance_report>(*node, patience, [&](caf::event_based_actor* self) {
+      return detail::call_sender::send(node->api(), self,
+                                       detail::make_call(registry::command{step}, patience));
+    });
+    if (!first)
+      first = report;
+    if (report.failed > first->failed)
       return complain("the rebalance has stopped, because " + describe_move(report.last_failure),
                       exit_failure);
-    failed_before = report.failed;
-    moved += report.begun;
+    begun += report.begun;
     quiet_pass = quiet_pass && report.moving == 0;
-    if (report.pass_complete && std::exchange(quiet_pass, true))
-      return finish_rebalance(args, report, moved);
+    if (report.pass_complete && std::exchange(quiet_pass, true)) {
+      report.begun = begun;
+      report.declined -= first->declined;
+      return finish_rebalance(args, report);
+    }
     const auto now = steady_clock::now();
     if (report.begun > 0 || report.moving == 0)
       progressed = now;
@@ -95,7 +104,7 @@ int run_rebalance(const rebalance_args& args, std::chrono::milliseconds patience
                       exit_timed_out);
     if (!args.given.json && now - told >= 2s) {
       told = now;
-      mention(std::to_string(moved) + " moves so far");
+      mention(std::to_string(begun) + " moves so far");
     }
     step.after = report.next;
     const auto paced = std::chrono::microseconds{1'000'000 * report.begun / args.rate};
@@ -118,16 +127,17 @@ void add_rebalance_command(CLI::App& app, command_line& line) {
     ->check(CLI::Range(1, 500))
     ->type_name("N")
     ->capture_default_str();
-  sub->add_flag("--force", args->force, "also move plain singletons, which lose their memory");
+  sub->add_flag("--force", args->force,
+                "move any singleton, even if it loses its memory, its locks or work");
   add_query_flags(*sub, *args);
   sub->footer(
     R"(Moves singletons until each host has its share, which follows its capacity: equal hosts
 that could run the same singletons differ by at most one. It also moves them off voters
-where another node can host them. Each move is as in a drain, so no message is lost. The
-first move that fails or loses work stops the command with status 1. --timeout limits the
-time without progress. You can interrupt the command at any time. A plain singleton stays,
-unless its type has the option rebalance, or the cluster is below feature level 7. With
-the voters' option --rebalance-after, the cluster rebalances by itself.
+where another node can host them. A plain singleton stays, unless its type has the option
+rebalance. So does one that would lose a lock or work. Below feature level 7, the command
+acts as with --force. The first move that fails or loses work stops it with status 1.
+--timeout limits the time without progress. You can interrupt the command at any time.
+With the voters' option --rebalance-after, the cluster rebalances by itself.
 
 Example, after a rolling restart:
   paxtor rebalance --rate 20)");

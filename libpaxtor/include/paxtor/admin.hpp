@@ -78,7 +78,8 @@ public:
 
   /// One step of a pass that moves singletons from fuller hosts to emptier ones. Answers a
   /// `rebalance_report`. The caller sets the pace: call it again with `after = next`, until a whole
-  /// pass has found nothing moving. A plain singleton moves only if its type has `rebalance`.
+  /// pass has found nothing moving. A plain singleton moves only if its type has `rebalance`. A
+  /// host declines a move that would cost a lock or work, and the singleton then stays.
   template <class Self>
   auto rebalance(Self&& self, const rebalance_options& options = {}) const {
     return of_.submit(self, detail::rebalance_call(options));

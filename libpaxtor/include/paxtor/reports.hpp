@@ -700,10 +700,12 @@ struct rebalance_report {
   failed_move last_failure;
   /// By node: the singletons that it will host after these moves. The first 1000 hosts.
   std::map<std::string, std::uint64_t> hosts;
+  /// Begun moves that hosts have declined since the cluster began, such as those of lock holders.
+  std::uint64_t declined = 0;
 
   bool operator==(const rebalance_report&) const = default;
   void fields(auto& archive) {
-    archive(begun, moving, pass_complete, next, failed, last_failure, hosts);
+    archive(begun, moving, pass_complete, next, failed, last_failure, hosts, declined);
   }
 };
 

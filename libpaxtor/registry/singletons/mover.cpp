@@ -18,7 +18,14 @@ constexpr std::size_t max_hosts_reported = 1000;
 
 bool is_moved_by_leader(const singleton& record) {
   const auto* move = record.move();
-  return record.is_offered() || (move != nullptr && move->cause == move_cause::automatic_rebalance);
+  return move != nullptr
+         && (move->cause == move_cause::offer || move->cause == move_cause::automatic_rebalance);
+}
+
+bool is_rebalanced_by_operator(const singleton& record) {
+  const auto* move = record.move();
+  return move != nullptr
+         && (move->cause == move_cause::rebalance || move->cause == move_cause::offered_rebalance);
 }
 
 void save_failure(image_writer& out, const failed_move& failure) {
@@ -42,10 +49,9 @@ refusal refuse_order(const term& name, const std::string& why) {
 }
 
 std::string describe_move_cause(const singleton& record) {
-  const auto* move = record.move();
   if (is_moved_by_leader(record))
     return " (automatic rebalance)";
-  return move != nullptr && move->cause == move_cause::rebalance ? " (paxtor rebalance)" : "";
+  return is_rebalanced_by_operator(record) ? " (paxtor rebalance)" : "";
 }
 
 // -- drains ---------------------------------------------------------------------------------------
@@ -183,8 +189,8 @@ refusal mover::move_to(index at, name_it entry, const std::string& node, effect_
                                 "required label or free capacity; see paxtor members");
   }
   if (record.is_offered() && target->id == record.host())
-    return refuse_order(name, "is there now, but the automatic rebalance is about to move it; try "
-                              "again in a moment");
+    return refuse_order(name, "is there now, but a rebalance is about to move it; try again in a "
+                              "moment");
   if (!names_.can_be_moved(record) || target->id == record.host())
     return refuse_order(name, "is not running now; try again when paxtor why says it is");
   names_.pin(entry, pin);
@@ -197,6 +203,7 @@ rebalance_report mover::balance(const registry::rebalance& order) const {
   report.next = order.after;
   report.failed = failed_moves_;
   report.last_failure = last_failed_move_;
+  report.declined = declined_moves_;
   report.moving = moves_under_way(sessions_);
   for (const auto& [id, host] : sessions_.all())
     if (!host.types.empty() && report.hosts.size() < max_hosts_reported)
@@ -210,6 +217,7 @@ rebalance_report mover::rebalance(index at, const registry::rebalance& order, st
   // A voter of 0.9.0 skips this field, and all voters must reach the same state.
   const bool spares_plain = order.spares_plain && sessions_.level() >= spared_plain_level;
   host_shares shares{sessions_, {.only_rebalanced_types = spares_plain}};
+  const auto cause = spares_plain ? move_cause::offered_rebalance : move_cause::rebalance;
   std::uint64_t begun = 0;
   auto last = order.after;
   if (last.empty())
@@ -221,7 +229,8 @@ rebalance_report mover::rebalance(index at, const registry::rebalance& order, st
     last = name.text();
     const auto* host = names_.host_of(record);
     if (!names_.can_be_told(record) || host->drained
-        || (spares_plain && !allows_rebalance(*host, record.spec.type)))
+        || (spares_plain
+            && (!allows_rebalance(*host, record.spec.type) || record.declined_at > rebalanced_at_)))
       continue;
     const auto needs = names_.needs_of(*next);
     const auto* target =
@@ -231,7 +240,7 @@ rebalance_report mover::rebalance(index at, const registry::rebalance& order, st
     ++begun;
     if (has_rounds()) {
       shares.count_move(*host, *target);
-      move_in_round(at, *next, move_cause::rebalance, *target, out);
+      move_in_round(at, *next, cause, *target, out);
     } else {
       names_.move(at, *next, move_cause::operator_order, *target, out);
     }
@@ -240,6 +249,11 @@ rebalance_report mover::rebalance(index at, const registry::rebalance& order, st
   report.begun = begun;
   report.pass_complete = !next;
   report.next = report.pass_complete ? std::string{} : last;
+  if (spares_plain) {
+    pass_has_moves_ = report.moving > 0 || (pass_has_moves_ && !order.after.empty());
+    if (report.pass_complete && !pass_has_moves_)
+      rebalanced_at_ = at;
+  }
   return report;
 }
 
@@ -315,6 +329,10 @@ void mover::on_declined(index at, name_it entry, const move_declined& report, ef
   // R1: the report may be late, and about an earlier offer.
   if (record.is_offered() && (record.asked_at() == report.offer || canary("OLD_DECLINE_COUNTS"))) {
     round_.last_decline = {brief(name.text()), sessions_.find(record.host())->name, report.reason};
+    if (is_rebalanced_by_operator(record)) {
+      ++declined_moves_;
+      names_.set_declined_at(entry, at);
+    }
     names_.stay(entry);
     move_if_drained(at, entry, out);
   }
@@ -331,7 +349,7 @@ void mover::on_exited(name_it entry, const std::string& reason) {
     set_back({brief(name.text()), host.name, reason});
   if (sessions_.level() < drain_losses_level)
     return;
-  if (const auto* move = record.move(); move != nullptr && move->cause == move_cause::rebalance) {
+  if (is_rebalanced_by_operator(record)) {
     ++failed_moves_;
     last_failed_move_ = {brief(name.text()), host.name, reason};
   }
@@ -399,6 +417,11 @@ void mover::save_totals(image_writer& out) const {
   save_failure(out, round_.last_setback);
   save_failure(out, round_.last_decline);
   crashes_.save(out);
+  if (!out.has(level_7_image))
+    return;
+  out.id(rebalanced_at_);
+  out.number(pass_has_moves_ ? 1 : 0);
+  out.number(declined_moves_);
 }
 
 void mover::load_totals(image_reader& in) {
@@ -417,6 +440,11 @@ void mover::load_totals(image_reader& in) {
   round_.last_setback = load_failure(in);
   round_.last_decline = load_failure(in);
   crashes_.load(in);
+  if (!in.has(level_7_image))
+    return;
+  rebalanced_at_ = in.id<index>();
+  pass_has_moves_ = in.number_upto(1) == 1;
+  declined_moves_ = in.number_upto(max_clock_ms);
 }
 
 // The list also has a row, without failures, for each other session that a singleton moves from.

@@ -119,6 +119,11 @@ private:
   std::map<session_id, bad_moves> losses_;
   std::uint64_t failed_moves_ = 0;
   failed_move last_failed_move_;
+  /// R22: an operator's rebalance ends with a pass that finds nothing moving. So until then it must
+  /// not offer a declined move again. These three stay zero below level 7.
+  index rebalanced_at_;
+  bool pass_has_moves_ = false;
+  std::uint64_t declined_moves_ = 0;
   /// It stays empty below level 5.
   balance_round round_;
   host_crashes crashes_;

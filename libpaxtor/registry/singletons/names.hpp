@@ -124,6 +124,7 @@ public:
   void set_failures(name_it entry, failure_record failures);
   void set_woken(name_it entry, bool woken);
   void pin(name_it entry, session_id host) { edit(entry).pinned_to = host; }
+  void set_declined_at(name_it entry, index at) { edit(entry).declined_at = at; }
   /// Ignores a report that is older than the one it has: they may be applied in any order (R1).
   void set_report(name_it entry, host_report report);
   void advance_clock(std::uint64_t elapsed_ms, std::uint64_t ttl_ms);

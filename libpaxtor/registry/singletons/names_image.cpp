@@ -227,6 +227,8 @@ void names::save_supervision(image_writer& out) const {
       save_enum(out, stored.cause);
       out.id(record.pinned_to);
     }
+    if (out.has(level_7_image))
+      out.id(record.declined_at);
   }
 }
 
@@ -259,10 +261,13 @@ bool names::load_supervision(image_reader& in) {
       record.failures.deaths_expire_ms = in.number_upto(max_clock_ms);
     }
     if (in.has(level_5_image)) {
-      stored.cause =
-        load_enum(in, in.has(level_6_image) ? move_cause::offer : move_cause::automatic_rebalance);
+      stored.cause = load_enum(in, in.has(level_7_image)   ? move_cause::offered_rebalance
+                                   : in.has(level_6_image) ? move_cause::offer
+                                                           : move_cause::automatic_rebalance);
       record.pinned_to = in.id<session_id>();
     }
+    if (in.has(level_7_image))
+      record.declined_at = in.id<index>();
     if (stored.unhosted_why == 0)
       record.reported.reason = problem;
     set_state(entry, unflatten(stored, problem));
