@@ -99,9 +99,15 @@ void report_member(const caf::actor_system* system, local_actor_id actor,
   if (adoptions.groups.empty())
     directory.systems.erase(system);
   guard.unlock();
+  // No survey can wait for a blocking child's backlog, and nothing would count its loss.
+  const bool is_handed_over =
+    instance && instance->reason() != stop_reason::none && instance->valid();
   for (const auto& child : to_kill) {
     count_lost_messages(child, instance);
-    kill_member(child);
+    if (is_handed_over && net::blocks(child))
+      net::kill_behind_backlog(child);
+    else
+      kill_member(child);
   }
   for (const auto& root : ended)
     for (const auto& on_ended : root.on_ended)
@@ -195,6 +201,7 @@ net::actor_set kill_with_children(const caf::strong_actor_ptr& root) {
       blocking.insert(member.get());
   };
   std::vector<caf::strong_actor_ptr> children;
+  std::vector<caf::strong_actor_ptr> left_behind;
   std::shared_ptr<detail::instance_state> instance;
   auto& directory = directory_of_adoptions();
   std::unique_lock guard{directory.mutex};
@@ -202,9 +209,17 @@ net::actor_set kill_with_children(const caf::strong_actor_ptr& root) {
     instance = adoptions->members.at(local_actor_id{root->id()}).instance;
     adoptions->groups.stop(local_actor_id{root->id()});
     children = adoptions->handles_of(adoptions->groups.take_output().kill);
+    if (instance && children.empty())
+      left_behind = adoptions->handles_of(adoptions->groups.group_of(local_actor_id{root->id()}));
   }
   guard.unlock();
   kill(root);
+  // F1: after a hand-over, a blocking child may still work through its backlog.
+  for (auto& member : left_behind) {
+    if (member != root && net::blocks(member))
+      kill(member);
+    const net::guest last{std::move(member)};
+  }
   for (auto& child : children) {
     count_lost_messages(child, instance);
     kill(child);

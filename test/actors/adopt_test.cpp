@@ -2,6 +2,7 @@
 
 #include <stdexcept>
 
+#include "actors/common/adoptions.hpp"
 #include "test/actors/nodes.hpp"
 #include "test/actors/puppet.hpp"
 
@@ -272,6 +273,41 @@ TEST_CASE("adopt: it needs no cluster, and takes blocking and typed actors") {
     paxtor::adopt(self, typed);
   }
   CHECK(eventually([&] { return alone.sys->registry().running() == 0; }));
+}
+
+TEST_CASE_FIXTURE(stage, "adopt: a blocking child finishes its backlog in a move, unless killed") {
+  constexpr int backlog = 100;
+  const gate busy;
+  const auto handle = voter.api.name("k", "puppet");
+  caf::actor instance;
+  REQUIRE(ask(handle, [&](self_ptr self) {
+            const auto child = self->spawn<caf::hidden>([](caf::blocking_actor* own) {
+              bool runs = true;
+              own->receive_while(runs)([](int number) { run_step(nullptr, number); },
+                                       [&runs](const caf::exit_msg&) { runs = false; });
+            });
+            paxtor::adopt(self, child);
+            tell(child, busy.wait());
+            tell(child, job, backlog);
+            instance = caf::actor{self};
+          }).ok());
+  busy.await_arrival();
+  const auto first = context_of(handle);
+  drain();
+  REQUIRE(eventually([&] { return has_ended(instance); }));
+  SUBCASE("the move waits") {
+    busy.open();
+    CHECK(context_of(handle).token() > first.token());
+    CHECK(jobs == backlog);
+  }
+  SUBCASE("a kill still overtakes the backlog") {
+    const auto blocking =
+      paxtor::actors::kill_with_children(caf::actor_cast<caf::strong_actor_ptr>(instance));
+    CHECK(blocking.size() == 1);
+    busy.open();
+    CHECK(context_of(handle).token() > first.token());
+    CHECK(jobs < backlog);
+  }
 }
 
 TEST_CASE_FIXTURE(stage, "adopt: it refuses an actor that it could not end with its parent") {

@@ -215,6 +215,10 @@ void kill(const caf::strong_actor_ptr& who) {
     who->enqueue(kill_message(who->address(), priority), nullptr);
 }
 
+void kill_behind_backlog(const caf::strong_actor_ptr& who) {
+  who->enqueue(kill_message(who->address(), caf::message_priority::normal), nullptr);
+}
+
 void count_unhandled(const caf::strong_actor_ptr& actor,
                      std::function<void(std::uint64_t)> on_counted) {
   const auto count = [on_counted = std::move(on_counted),

@@ -58,6 +58,9 @@ template <class Actor, class... Ts>
 /// answer. It cannot be trapped, and fails its streams. A blocking actor only gets an exit_msg.
 void kill(const caf::strong_actor_ptr& who);
 
+/// A blocking actor gets the exit_msg of `kill` behind the messages that wait in its mailbox.
+void kill_behind_backlog(const caf::strong_actor_ptr& who);
+
 /// Call it right before `kill`. An event-based actor then tells, once and on its own thread, how
 /// many one-way messages of other actors it will not handle.
 void count_unhandled(const caf::strong_actor_ptr& actor,
