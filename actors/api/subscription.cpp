@@ -12,10 +12,12 @@
 
 #include <paxtor/cluster.hpp>
 
+#include "actors/api/event_replay.hpp"
 #include "actors/api/reader_relay.hpp"
 #include "actors/common/boot_clock.hpp"
 #include "actors/common/exit_reasons.hpp"
 #include "actors/common/subscription_end.hpp"
+#include "actors/singleton/host_actor.hpp"
 #include "actors/singleton/singleton_proxy.hpp"
 #include "libpaxtor/session/singleton/subscriber_pause.hpp"
 #include "net/caf/runtime/running_actor.hpp"
@@ -46,11 +48,13 @@ void warn_of_subscription(const std::string& key, const std::string& why) {
 class subscription_actor : public caf::event_based_actor {
 public:
   subscription_actor(caf::actor_config& cfg, caf::actor reader, caf::actor singleton,
-                     std::string key, std::chrono::milliseconds renewal)
+                     std::string key, std::weak_ptr<actors::name_table> names,
+                     std::chrono::milliseconds renewal)
       : caf::event_based_actor(cfg),
         reader_(std::move(reader)),
         singleton_(std::move(singleton)),
         key_(std::move(key)),
+        names_(std::move(names)),
         renewal_(renewal) {
     end_.emplace(std::pair{&reader_.home_system(), reader_.id()}, [] { return true; });
   }
@@ -83,6 +87,7 @@ public:
 
 private:
   static constexpr std::chrono::seconds request_timeout{30};
+  static constexpr std::chrono::seconds host_timeout{5};
   static constexpr std::chrono::milliseconds first_pause{25};
   static constexpr std::chrono::milliseconds longest_pause{2000};
 
@@ -92,20 +97,41 @@ private:
       .then(
         [this, attempt = attempt_](const instance_whereabouts& found) {
           if (attempt == attempt_)
-            subscribe_at(found.instance);
+            on_found(found);
         },
         [this, attempt = attempt_](const caf::error& error) { on_error(attempt, error); });
   }
 
-  void subscribe_at(const caf::actor& instance) {
+  void on_found(const instance_whereabouts& found) {
     // After a reset, the new handle equals the dead one, but needs a monitor of its own.
-    if (instance.address().get() != instance_.address().get()) {
-      monitor(instance_ = instance);
+    if (found.instance.address().get() != instance_.address().get()) {
+      monitor(instance_ = found.instance);
       pause_after_end_.on_new_instance(actors::boot_now());
+      owes_return_ = has_subscribed_;
     }
-    // Through the named handle, which a hand-over holds back. If a later instance gets the request,
-    // the monitor fires, and that only causes one more.
-    request(singleton_, request_timeout, caf::subscribe_atom_v, caf::actor_cast<caf::actor>(this))
+    const auto names = owes_return_ ? names_.lock() : nullptr;
+    const auto host = names ? names->host_of(node_id{found.node_id}) : nullptr;
+    if (!host)
+      return subscribe();
+    // R26. After an error, the reader still gets the state.
+    const auto go_on = [this, attempt = attempt_] {
+      if (attempt != attempt_)
+        return;
+      owes_return_ = false;
+      subscribe();
+    };
+    request(caf::actor_cast<caf::actor>(host), host_timeout, actors::reader_returns_atom::value,
+            key_, found.token, caf::actor_cast<caf::actor>(this))
+      .then([go_on](actors::reader_returns_atom) { go_on(); },
+            [go_on](const caf::error&) { go_on(); });
+  }
+
+  void subscribe() {
+    // The first one takes the named handle, which a hand-over holds back. If a later instance gets
+    // it, the monitor fires, and that only causes one more. R26: a further request must not reach
+    // an instance whose host has not heard of this reader.
+    request(has_subscribed_ ? instance_ : singleton_, request_timeout, caf::subscribe_atom_v,
+            caf::actor_cast<caf::actor>(this))
       .then([this, attempt = attempt_] { on_subscribed(attempt); },
             [this, attempt = attempt_](const caf::error& error) {
               if (detail::is_returned_value(*this, error))
@@ -116,6 +142,7 @@ private:
   }
 
   void on_subscribed(std::uint64_t attempt) {
+    has_subscribed_ = true;
     if (attempt != attempt_)
       return;
     pause_ = first_pause;
@@ -151,6 +178,10 @@ private:
   caf::actor singleton_;
   caf::actor instance_;
   std::string key_;
+  std::weak_ptr<actors::name_table> names_;
+  bool has_subscribed_ = false;
+  /// The host of `instance_` has not heard yet that this reader comes from an earlier instance.
+  bool owes_return_ = false;
   std::chrono::milliseconds renewal_;
   std::chrono::milliseconds pause_ = first_pause;
   session::subscriber_pause pause_after_end_;
@@ -176,7 +207,7 @@ caf::actor detail::start_subscription(const caf::actor& reader, const caf::actor
     throw std::invalid_argument{"paxtor::subscribe: choose a renewal between 1 ms and 24 h"};
   // Hidden, so that the actor system does not wait for it.
   return reader->home_system().spawn<subscription_actor, caf::hidden>(
-    reader, singleton, named->proxy()->name().text(), renewal);
+    reader, singleton, named->proxy()->name().text(), named->proxy()->table(), renewal);
 }
 
 struct subscribers::roster {
@@ -199,6 +230,8 @@ struct subscribers::roster {
   std::mutex mutex;
   std::set<caf::actor> readers;
   std::size_t size_after_forgetting = 0;
+  /// Null once the instance is not young any more.
+  std::shared_ptr<actors::event_replay> replay = actors::event_replay::for_this_thread();
   /// It reads the other members, so it must be destroyed first.
   std::optional<actors::subscription_end> end;
 };
@@ -236,13 +269,18 @@ void subscribers::add_reader(const caf::actor& reader, const caf::message& state
     all.readers.erase(reader);
     all.readers.insert(reader);
   }
+  if (all.replay)
+    for (const auto& missed : all.replay->on_added(reader))
+      caf::anon_send(reader, missed);
   if (!state.empty())
     caf::anon_send(reader, state);
 }
 
 void subscribers::send_to_all(const caf::message& event) {
   if (!roster_)
-    return;
+    roster_ = std::make_unique<roster>();
+  if (roster_->replay && !roster_->replay->keep(event))
+    roster_->replay = nullptr;
   roster_->forget_ended();
   for (const auto& reader : roster_->readers)
     caf::anon_send(reader, event);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <condition_variable>
+#include <limits>
 #include <map>
 #include <mutex>
 #include <thread>
@@ -13,20 +14,41 @@
 #include <caf/send.hpp>
 
 #include "actors/common/adoptions.hpp"
+#include "libpaxtor/session/singleton/early_events.hpp"
 #include "net/caf/runtime/actor_ids.hpp"
 #include "net/caf/runtime/actor_types.hpp"
+#include "net/caf/runtime/running_actor.hpp"
 
 namespace paxtor::detail {
 
 void instance_state::note_failed_handler(std::string text, wall_time at) {
-  const std::lock_guard guard{failures_mutex_};
+  const std::lock_guard guard{mutex_};
   const auto before = failures_ ? failures_->count : 0;
   failures_ = std::make_unique<handler_failures>(handler_failures{before + 1, std::move(text), at});
 }
 
 std::optional<handler_failures> instance_state::failed_handlers() const {
-  const std::lock_guard guard{failures_mutex_};
+  const std::lock_guard guard{mutex_};
   return failures_ ? std::optional{*failures_} : std::nullopt;
+}
+
+void instance_state::add_returning_reader(time_point now, reader_id reader) {
+  if (!keeps_events(now))
+    return;
+  const std::lock_guard guard{mutex_};
+  if (!returning_readers_)
+    returning_readers_ = std::make_unique<std::set<reader_id>>();
+  returning_readers_->insert(std::move(reader));
+}
+
+bool instance_state::keeps_events(time_point now) const {
+  const std::lock_guard guard{mutex_};
+  return now - session::early_events_last(returning_readers_ != nullptr) < initialized_at_.load();
+}
+
+bool instance_state::is_returning_reader(const reader_id& reader) const {
+  const std::lock_guard guard{mutex_};
+  return returning_readers_ && returning_readers_->contains(reader);
 }
 
 bool instance_state::is_over() const {
@@ -156,6 +178,29 @@ std::shared_ptr<detail::instance_state> instance_around(const caf::actor_system&
   const std::lock_guard guard{directory.mutex};
   const auto found = directory.running.find({&system, actor});
   return found != directory.running.end() ? found->second : instance_above(system, actor);
+}
+
+running_instance instance_of_this_thread() {
+  const auto actor = net::actor_of_this_thread();
+  auto& directory = directory_of_instances();
+  std::unique_lock guard{directory.mutex};
+  if (const auto here = directory.making.find(std::this_thread::get_id());
+      here != directory.making.end())
+    return {here->second->system_, here->second->state_};
+  // One step for each actor system with instances.
+  constexpr auto last_id = std::numeric_limits<caf::actor_id>::max();
+  for (auto next = directory.running.begin(); actor.id != 0 && next != directory.running.end();
+       next = directory.running.upper_bound({next->first.first, last_id})) {
+    // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast): no actor system is a constant.
+    auto& system = const_cast<caf::actor_system&>(*next->first.first);
+    if (!actor.belongs_to(system))
+      continue;
+    guard.unlock();
+    if (auto state = instance_around(system, actor.id))
+      return {&system, std::move(state)};
+    break;
+  }
+  return {};
 }
 
 std::shared_ptr<detail::instance_state> find_crashed_instance(const caf::actor_system& system,

@@ -10,6 +10,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <stdexcept>
 #include <string>
 #include <thread>
@@ -18,6 +19,7 @@
 #include <caf/actor_addr.hpp>
 #include <caf/actor_control_block.hpp>
 #include <caf/fwd.hpp>
+#include <caf/node_id.hpp>
 
 #include <paxtor/message_type.hpp>
 #include <paxtor/options.hpp>
@@ -198,6 +200,14 @@ public:
   void count_held_requests(int more) { held_requests_ += more; }
   [[nodiscard]] bool has_held_requests() const { return held_requests_ > 0; }
 
+  // -- for subscribers (R26) ----------------------------------------------------------------------
+  using reader_id = std::pair<caf::node_id, caf::actor_id>;
+  /// The host calls these two. All three take the time from `boot_now`.
+  void set_initialized_at(time_point now) { initialized_at_ = now; }
+  void add_returning_reader(time_point now, reader_id reader);
+  [[nodiscard]] bool keeps_events(time_point now) const;
+  [[nodiscard]] bool is_returning_reader(const reader_id& reader) const;
+
   // -- for the host -------------------------------------------------------------------------------
   /// From now on `retire` tells the host. Returns true if it was called before.
   [[nodiscard]] bool adopt(caf::actor_id id);
@@ -233,9 +243,11 @@ private:
   session::admitted_request current_request_;
   net::counter handled_;
   net::counter refused_;
-  mutable std::mutex failures_mutex_;
-  /// Null until the first, because a host may have a million instances.
+  /// Guards the next two. They are null until the first, as a host may have a million instances.
+  mutable std::mutex mutex_;
   std::unique_ptr<handler_failures> failures_;
+  std::unique_ptr<std::set<reader_id>> returning_readers_;
+  std::atomic<time_point> initialized_at_ = time_point::max();
   std::atomic<caf::actor_id> adopted_as_ = 0;
   std::atomic<caf::actor_id> group_ = 0;
   std::atomic<std::uint64_t> lost_by_children_ = 0;
@@ -258,6 +270,11 @@ namespace paxtor::actors {
 /// Instance -> its host: (retire_instance_atom, actor id).
 using retire_instance_atom = detail::atom<"pxRetire">;
 
+struct running_instance {
+  caf::actor_system* system = nullptr;
+  std::shared_ptr<detail::instance_state> state;
+};
+
 /// Lives while this thread makes an instance. The instance's constructor finds `state` meanwhile.
 class instance_in_making {
 public:
@@ -278,7 +295,9 @@ private:
   find_crashed_instance(const caf::actor_system& system, std::thread::id thread,
                         caf::actor_id actor);
 
-  const caf::actor_system* system_;
+  friend running_instance instance_of_this_thread();
+
+  caf::actor_system* system_;
   /// The instance's id is larger.
   caf::actor_id id_before_;
   std::shared_ptr<detail::instance_state> state_;
@@ -300,6 +319,10 @@ find_instance(caf::actor_control_block* actor);
 /// The running instance that is this actor, or has adopted it. Null if there is none. Any thread.
 [[nodiscard]] std::shared_ptr<detail::instance_state>
 instance_around(const caf::actor_system& system, caf::actor_id actor);
+
+/// The instance that this thread constructs, or that its running actor is part of. Both members are
+/// null if there is none.
+[[nodiscard]] running_instance instance_of_this_thread();
 
 /// The instance that `thread` constructs or works for, or else the one that this actor is part of.
 /// Null if there is none. It allocates nothing.

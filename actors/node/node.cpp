@@ -85,7 +85,7 @@ node::node(caf::actor_system& sys, plan what)
       plan_(std::move(what)),
       log_(plan_.options.name),
       peers_(std::make_shared<net::peer_table>()),
-      names_(std::make_shared<name_table>(sys, plan_.handle_buffer_bytes)),
+      names_(std::make_shared<name_table>(sys, plan_.handle_buffer_bytes, peers_)),
       lease_(std::make_shared<detail::lease_view>()),
       meters_(std::make_shared<type_meters>(make_type_meters(sys, plan_.options.slow_request))),
       progress_(std::make_shared<join_progress>()) {}

@@ -152,6 +152,14 @@ caf::behavior host_actor::make_behavior() {
         std::chrono::floor<std::chrono::milliseconds>(boot_now() - late_overflow_at_);
       return age.count() <= ms ? late_overflow_ : std::string{};
     },
+    [this](reader_returns_atom, const std::string& name, std::uint64_t grant,
+           const caf::actor& reader) {
+      const auto known =
+        instances_.find(host_.instance_of(term::from_canonical(name), token{grant}));
+      if (reader && known != instances_.end())
+        known->second.state->add_returning_reader(boot_now(), {reader.node(), reader.id()});
+      return reader_returns_atom::value;
+    },
     [this](leaving_atom, std::int64_t grace_ms) {
       host_.on_leaving(boot_now(), std::chrono::milliseconds{grace_ms});
       tick();
@@ -179,8 +187,10 @@ caf::behavior host_actor::make_behavior() {
     },
     [this](initialized_atom, caf::actor_id id) {
       const auto known = instances_.find(local_actor_id{id});
-      if (known != instances_.end())
+      if (known != instances_.end()) {
         count_initialized(known->second);
+        known->second.state->set_initialized_at(boot_now());
+      }
       if (known != instances_.end() && !net::has_ended(known->second.actor.get()))
         host_.on_initialized(boot_now(), known->first);
       flush();
@@ -218,6 +228,8 @@ bool host_actor::takes_from_afar(const caf::mailbox_element& what) const {
                || content.match_elements<passage_atom, std::string, std::uint64_t>()
                || content.match_elements<overflow_atom, std::string, std::uint64_t, std::string>()
                || content.match_elements<overflow_atom, std::int64_t>()
+               || content
+                    .match_elements<reader_returns_atom, std::string, std::uint64_t, caf::actor>()
                || content.match_elements<caf::get_atom>() || content.match_elements<activity_atom>()
                || content.match_elements<failures_atom, std::string, std::uint64_t>();
 }

@@ -80,6 +80,11 @@ using passage_atom = detail::atom<"pxPassage">;
 /// came too late for the reason of its singleton's end. It is empty if none did.
 using overflow_atom = detail::atom<"pxOverflow">;
 
+/// R26. A subscription of any node -> host: (reader_returns_atom, name, token, the subscription).
+/// It comes from an earlier instance, and subscribes after the answer. With CAF 1.x a host of 0.9.0
+/// could not decode a new atom, and so could not refuse the request.
+using reader_returns_atom = ask_atom;
+
 /// Its node -> host:
 /// - (leaving_atom, the grace period in ms). See `on_leaving` of session::host.
 /// - (leaving_atom, it keeps the durable singletons). See `on_no_successor`. It is answered when no

@@ -24,6 +24,7 @@
 
 #include "actors/common/instance_state.hpp"
 #include "actors/singleton/proxy_state.hpp"
+#include "net/links/peer_table.hpp"
 #include "net/telemetry/log.hpp"
 
 namespace paxtor::actors {
@@ -54,8 +55,9 @@ using proxy_news_atom = detail::atom<"pxProxies">;
 class name_table : public std::enable_shared_from_this<name_table> {
 public:
   explicit name_table(caf::actor_system& sys,
-                      std::uint64_t handle_buffer = session::default_handle_buffer)
-      : sys_(sys), bound_(handle_buffer) {}
+                      std::uint64_t handle_buffer = session::default_handle_buffer,
+                      std::weak_ptr<net::peer_table> peers = {})
+      : sys_(sys), bound_(handle_buffer), peers_(std::move(peers)) {}
 
   [[nodiscard]] caf::actor_system& system() const { return sys_; }
   [[nodiscard]] const session::backlog_bound& bound() const { return bound_; }
@@ -105,6 +107,12 @@ public:
   /// lasts; null for this node. `host`: that node's host actor.
   [[nodiscard]] caf::strong_actor_ptr requests_to(const caf::strong_actor_ptr& host);
 
+  /// The host actor of that node. Null: there is no link to it.
+  [[nodiscard]] caf::strong_actor_ptr host_of(node_id node) const {
+    const auto peers = peers_.lock();
+    return peers ? peers->host_of(node) : nullptr;
+  }
+
   /// The node's once_relay, made at the first call. Null after `close`.
   [[nodiscard]] caf::strong_actor_ptr relay();
   /// For durable messages. It does not keep this table alive.
@@ -140,6 +148,7 @@ private:
 
   caf::actor_system& sys_;
   const session::backlog_bound bound_;
+  const std::weak_ptr<net::peer_table> peers_;
   /// Guards the two limiters, and nothing else.
   std::mutex log_mutex_;
   net::log_limiter dropped_log_;

@@ -144,6 +144,7 @@ public:
   [[nodiscard]] const std::set<std::string>& interface() const override { return interface_; }
 
   [[nodiscard]] caf::strong_actor_ptr current_handle() override;
+  [[nodiscard]] const std::shared_ptr<name_table>& table() const { return table_; }
 
   /// A handle is gone; the last one tells the resolver. By the thread that dropped it.
   void released();

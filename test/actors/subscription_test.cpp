@@ -1,6 +1,7 @@
 // `follow`, `observe`, `watch` and `subscribe` last as long as their actors.
 
 #include <algorithm>
+#include <future>
 #include <map>
 #include <mutex>
 #include <stdexcept>
@@ -35,6 +36,10 @@ public:
   }
   [[nodiscard]] bool gets(const std::string& text, std::ptrdiff_t times = 1) {
     return eventually([&] { return count(text) >= times; });
+  }
+  [[nodiscard]] std::vector<std::string> all() {
+    const std::lock_guard guard{mutex_};
+    return texts_;
   }
   void clear() {
     const std::lock_guard guard{mutex_};
@@ -85,6 +90,7 @@ caf::behavior publisher(self_ptr self) {
       return true;
     },
     [readers](const std::string& event) { readers->publish(event); },
+    [readers](caf::put_atom, int number) { readers->publish("event " + std::to_string(number)); },
     [readers](caf::delete_atom) { *readers = {}; },
     [readers](caf::get_atom) { return static_cast<int>(readers->size()); },
   };
@@ -198,6 +204,54 @@ TEST_CASE_FIXTURE(reader_stage, "subscription: it follows a move at once, and en
   host.api.leave();
   CHECK(heard.gets("reader ended"));
   CHECK(gets_to_subscribers(1));
+}
+
+TEST_CASE_FIXTURE(reader_stage, "subscription: a move loses no event, and repeats none") {
+  auto* gateway = &host;
+  SUBCASE("the reader is on another node than the new instance") {}
+  SUBCASE("it is on the same node") {
+    gateway = &voter;
+  }
+  spawn_reader(*gateway, 200ms);
+  REQUIRE(heard.gets("at host"));
+  const auto topic = topic_at(voter);
+  const caf::scoped_actor self{*voter.sys};
+  REQUIRE(gets_to_subscribers(1));
+  std::atomic<bool> has_moved = false;
+  auto sender = std::async(std::launch::async, [&] {
+    int sent = 0;
+    for (; !has_moved; std::this_thread::sleep_for(1ms))
+      caf::anon_send(topic, caf::put_atom_v, sent++);
+    return sent;
+  });
+  CHECK(heard.gets("event 0"));
+  CHECK(wait<paxtor::drain_report>(paxtor::admin{voter.api}.drain(self, "host")).ok());
+  CHECK(heard.gets("at a", 2));
+  has_moved = true;
+  const auto sent = sender.get();
+  REQUIRE(heard.gets("event " + std::to_string(sent - 1)));
+  auto events = heard.all();
+  std::erase_if(events, [](const auto& text) { return !text.starts_with("event "); });
+  REQUIRE(std::ssize(events) == sent);
+  for (int number = 0; number < sent; ++number)
+    REQUIRE(events.at(static_cast<std::size_t>(number)) == "event " + std::to_string(number));
+
+  const caf::scoped_actor newcomer{*voter.sys};
+  paxtor::subscribe(newcomer, topic);
+  newcomer->receive([](const std::string& first) { CHECK(first == "at a"); },
+                    caf::after(patience) >> [] { FAIL("it gets no state"); });
+}
+
+TEST_CASE_FIXTURE(reader_stage, "subscription: a silent topic drops its first events") {
+  const auto topic = host.api.name("k", "puppet");
+  paxtor::subscribers readers;
+  caf::actor_addr in_event;
+  REQUIRE(ask(topic, [&](self_ptr self) {
+            const auto actor = self->spawn<caf::hidden>(puppet);
+            in_event = actor.address();
+            readers.publish(actor);
+          }).ok());
+  CHECK(eventually([&] { return caf::actor_cast<caf::actor>(in_event) == nullptr; }));
 }
 
 TEST_CASE_FIXTURE(reader_stage, "subscription: a renewal mends a loss that no monitor tells of") {

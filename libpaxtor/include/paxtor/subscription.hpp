@@ -30,7 +30,8 @@ caf::actor start_subscription(const caf::actor& reader, const caf::actor& single
 /// Subscribes `self` to `singleton`, a handle from `cluster::name`. The singleton gets the request
 /// `(caf::subscribe_atom, caf::actor)`, and all that it sends to that actor reaches `self` without
 /// a sender. The request is sent again when the instance or the connection has ended, after an
-/// error, which is logged, and every `renewal`. Events in between may be lost.
+/// error, which is logged, and every `renewal`. After a move, it gets the events that the new
+/// instance has published so far. A crash or a connection reset may lose events.
 ///
 /// The subscription keeps `self` alive, and its singleton from being idle. It ends when `self`
 /// quits, when this node leaves, or with an exit message to the returned actor. You need not keep
@@ -76,7 +77,7 @@ private:
   void send_to_all(const caf::message& event);
 
   struct roster;
-  /// Null until the first reader.
+  /// Null until the first reader or event.
   std::unique_ptr<roster> roster_;
 };
 

@@ -47,6 +47,7 @@ BEGIN {
   drives["host_links"] = " session/singleton/name_resolver "
   drives["proxy_state"] = " session/singleton/name_resolver session/singleton/waiting_messages "
   drives["subscription"] = " session/singleton/subscriber_pause "
+  drives["event_replay"] = " session/singleton/early_events "
   drives["host_actor"] = " session/singleton/host "
   drives["durable_core"] = " session/durable/pending_timers session/durable/turn_runner " \
                            "session/durable/unknown_data session/durable/waiting_calls "
@@ -54,7 +55,8 @@ BEGIN {
   drives["turn_tracer"] = " session/durable/outgoing_message "
   drives["once_relay"] = " session/durable/once_caller session/durable/drawn_keys "
   drives["json_caller"] = " session/durable/once_caller "
-  drives["instance_state"] = " session/durable/recent_refusals session/singleton/call_terms "
+  drives["instance_state"] = " session/durable/recent_refusals session/singleton/call_terms " \
+                             "session/singleton/early_events "
   drives["save_messages"] = " session/singleton/host_output session/durable/save_queue session/durable/delivery " \
                             "session/durable/message_order "
   drives["durable_turns"] = drives["json_map"] = " session/durable/row_names "
