@@ -227,8 +227,8 @@ struct acquire {
   std::uint32_t co_holders = 0;
   /// R14: how long the keys stay taken if the owner ends with its session.
   std::uint64_t delay_ms = 0;
-  /// R3: owners that cannot end while this request waits. Each is of this session, unless it names
-  /// the lost one in which it holds strict locks.
+  /// R3: owners that cannot end while this request waits. Without a session, one is of the
+  /// sender's. The agent fills in that of a strict owner which has outlived its session.
   std::vector<owner_id> enclosing{};
   [[nodiscard]] std::uint64_t level() const {
     if (!enclosing.empty())

@@ -16,6 +16,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "actors/client/call.hpp"
 #include "libpaxtor/base/characters.hpp"
 #include "libpaxtor/base/key_id.hpp"
 #include "libpaxtor/registry/commands.hpp"
@@ -79,9 +80,8 @@ struct holding {
 };
 
 caf::behavior owner(caf::event_based_actor* self, const std::shared_ptr<holding>& shared,
-                    const cluster& api, const std::vector<key>& wanted,
-                    const lock_options& options) {
-  api.lock(self, keys{wanted}, options)
+                    const cluster& api, const detail::call& request) {
+  detail::call_sender::send(api, self, request)
     .then(
       [self, shared](const grant& held) {
         shared->answered(held);
@@ -114,11 +114,10 @@ int wait_for_answer(const holding& shared, signals& incoming, const guard& child
 /// waits for it.
 class lock_owner {
 public:
-  lock_owner(client& node, std::shared_ptr<holding> shared, const std::vector<key>& wanted,
-             const lock_options& options)
+  lock_owner(client& node, std::shared_ptr<holding> shared, const detail::call& request)
       : node_(node),
         shared_(std::move(shared)),
-        actor_(node.system().spawn<caf::detached>(owner, shared_, node.api(), wanted, options)) {
+        actor_(node.system().spawn<caf::detached>(owner, shared_, node.api(), request)) {
     // An owner that is stopped before it is answered answers too.
     actor_->attach_functor([shared = shared_](const caf::error& reason) {
       shared->answered(make_error(errc::ownership_lost,
@@ -189,31 +188,54 @@ std::string enclosing_holders() {
   return value != nullptr ? value : "";
 }
 
-/// A lock within the command of a lock on the same key waits until that command ends: for ever. It
-/// cannot share the outer lock, because the command may start several such locks side by side.
-/// THROWS: failure.
-void refuse_own_parent(client& node, const std::vector<key>& wanted, std::uint32_t holders) {
-  const auto outer_keys = split(enclosing_keys(), '\n');
-  const auto outer_holders = split(enclosing_holders(), '\n');
-  for (const auto& one : wanted) {
-    if (std::ranges::count(outer_keys, id_of_key(one.text()), id_of_key) == 0)
+/// The holders of this key that are enclosing commands.
+std::vector<lock_holder> enclosing_holders_of(client& node, const key& outer) {
+  const auto report = await<lock_report>(node.system(), std::chrono::seconds{30}, [&](auto* self) {
+    return node.api().why(self, outer, {.deadline = std::chrono::seconds{10}});
+  });
+  auto holders = report ? report->holders() : std::vector<lock_holder>{};
+  std::erase_if(holders, [lines = split(enclosing_holders(), '\n')](const lock_holder& holder) {
+    return std::ranges::count(lines, holder_line(holder.token, holder.node)) == 0;
+  });
+  return holders;
+}
+
+/// R3: the enclosing locks, which end only after this one. A lock on one of their keys would wait
+/// for ever. It cannot share the outer lock, because the command may start several such locks side
+/// by side. THROWS: failure.
+std::vector<owner_id> enclosing_owners(client& node, const std::vector<key>& wanted,
+                                       std::uint32_t holders) {
+  std::vector<owner_id> owners;
+  for (const auto& line : split(enclosing_keys(), '\n')) {
+    const auto outer = key::from_text(line);
+    if (!outer.ok())
       continue;
-    const auto report =
-      await<lock_report>(node.system(), std::chrono::seconds{30}, [&](auto* self) {
-        return node.api().why(self, one, {.deadline = std::chrono::seconds{10}});
-      });
-    std::uint32_t enclosing = 0;
+    const auto found = enclosing_holders_of(node, outer);
     auto room = holders;
-    for (const auto& holder : report ? report->holders() : std::vector<lock_holder>{})
-      if (std::ranges::count(outer_holders, holder_line(holder.token, holder.node)) != 0) {
-        ++enclosing;
-        room = std::min(room, holder.max_holders);
-      }
-    if (enclosing >= room)
-      throw failure{"lock: an enclosing 'paxtor lock' holds " + one.text()
+    for (const auto& holder : found) {
+      room = std::min(room, holder.max_holders);
+      // Who waits for a semaphore may get another holder's slot.
+      const bool is_semaphore = holder.max_holders != 1 && holder.max_holders != shared;
+      const owner_id owner{session_id{holder.session}, local_actor_id{holder.actor}};
+      if (!is_semaphore && owners.size() < registry::max_enclosing_owners
+          && std::ranges::count(owners, owner) == 0)
+        owners.push_back(owner);
+    }
+    const auto is_same = [&](const key& one) { return id_of_key(one.text()) == id_of_key(line); };
+    if (found.size() >= room && std::ranges::any_of(wanted, is_same))
+      throw failure{"lock: an enclosing 'paxtor lock' holds " + outer.text()
                       + " until this command ends, so it would wait forever: remove one of the two",
                     exit_failure};
   }
+  return owners;
+}
+
+detail::call request_inside(std::vector<owner_id> enclosing, const std::vector<key>& wanted,
+                            const lock_options& options) {
+  auto body = *detail::lock_call(keys{wanted}, options).body;
+  if (auto* lock = std::get_if<registry::acquire>(std::get_if<registry::command>(&body.request)))
+    lock->enclosing = std::move(enclosing);
+  return {std::make_shared<const detail::call_body>(std::move(body))};
 }
 
 /// Returns nullopt if the cluster does not answer within a second.
@@ -337,13 +359,14 @@ int run_lock(const lock_args& args, const command_line& line) {
   }
   child.spare(
     [api = node->api()] { return static_cast<pid_t>(api.status().guardian_pid.value_or(-1)); });
+  std::vector<owner_id> enclosing;
   if (!options.try_once && options.deadline != std::chrono::milliseconds{0}) {
     impatience quit{incoming};
-    refuse_own_parent(*node, wanted, options.holders);
+    enclosing = enclosing_owners(*node, wanted, options.holders);
   }
   auto shared = std::make_shared<holding>();
   auto answer = shared->answer.get_future();
-  lock_owner actor{*node, shared, wanted, options};
+  lock_owner actor{*node, shared, request_inside(std::move(enclosing), wanted, options)};
   if (const int number = wait_for_answer(*shared, incoming, child); number != 0) {
     impatience quit{incoming};
     actor.end();
@@ -479,8 +502,8 @@ COMMAND gets PAXTOR_KEY (JSON, one line per key) and PAXTOR_TOKEN, the fencing t
 every owner, so store it with your writes and reject smaller ones. The lock is released when
 every process that COMMAND started has exited, including background processes. If this node
 loses its lease, they are all killed before another owner can get the lock (status 76). A
-'paxtor lock' inside COMMAND is a separate owner. It is refused for a key that it could never get,
-but other deadlocks are not detected: lock all keys in one call, or give it a --timeout.
+'paxtor lock' inside COMMAND is a separate owner. It is refused if it would wait for an
+enclosing one, directly or through other waiters.
 
 The cluster keeps the last 64 marks and the state file, under the first KEY. A mark also counts
 for the same keys in another order.

@@ -5,6 +5,7 @@
 #include <charconv>
 
 #include "libpaxtor/base/canary.hpp"
+#include "libpaxtor/base/text.hpp"
 #include "libpaxtor/registry/interface_codes.hpp"
 #include "libpaxtor/registry/old_levels.hpp"
 #include "libpaxtor/registry/sessions.hpp"
@@ -167,8 +168,7 @@ std::string describe_no_host(const sessions& among, const host_needs& needs) {
   if (std::ranges::any_of(among.all(), too_old))
     return "its saved state has the schema " + std::to_string(needs.format.schema)
            + ", and no node that can host the type " + spec.type
-           + " reads that; start a build whose add_durable_type has this schema or a later one"
-           + (needs.format.extended ? ", with Paxtor 0.3.0 or later" : "");
+           + " reads that; start a build whose add_durable_type has this schema or a later one";
   auto result = "no node in the cluster hosts the type " + spec.type
                 + (spec.labels.empty() ? "" : " with the required labels")
                 + " and has free capacity";
@@ -176,7 +176,8 @@ std::string describe_no_host(const sessions& among, const host_needs& needs) {
     const auto* who = among.find_open(id);
     if (who != nullptr && can_host(*who, needs))
       return result + " but " + who->name
-             + ", which is drained; start another, or run paxtor drain " + who->name + " --undo";
+             + ", which is drained; start another, or run paxtor drain " + shell_word(who->name)
+             + " --undo";
   }
   return result + "; start one that does, or check the type's name and its add_actor_type";
 }

@@ -171,7 +171,8 @@ void agent_requests::queue(request_id id, const request& what) {
   } else if (const auto* lock = std::get_if<acquire_request>(&what)) {
     auto command = lock->command;
     for (auto& outer : command.enclosing)
-      outer.session = owners_.outlived_by(outer.actor);
+      if (!outer.session.valid())
+        outer.session = owners_.outlived_by(outer.actor);
     io_.commands.push(std::move(command), id);
   } else if (const auto* other = std::get_if<command_request>(&what)) {
     if (const auto* put = owned_put_in(what))

@@ -2,6 +2,7 @@
 
 #include <csignal>
 #include <filesystem>
+#include <set>
 
 #include <doctest/doctest.h>
 
@@ -124,6 +125,23 @@ TEST_CASE("nested lock: asking for a key that any enclosing lock holds is refuse
     "lock", around(nodes, around(nodes, {"m", "--", "printenv", "PAXTOR_OUTER_KEYS"}, "l"), "k"));
   CHECK(distinct.out == "\"k\"\n\"l\"\n");
   CHECK(distinct.err.empty());
+}
+
+TEST_CASE("nested lock: of two that wait for each other's enclosing lock, one is refused") {
+  three_nodes nodes;
+  const auto cross = [&](const std::string& own, const std::string& other) {
+    auto arguments = around(nodes, {other, "--", "true"}, own);
+    // The inner one starts when both outer ones hold.
+    const words gate{
+      "sh", "-c", R"(trap 'exec "$@"' USR1; echo $$; while sleep 0.05; do :; done)", "sh"};
+    arguments.insert(arguments.begin() + 2, gate.begin(), gate.end());
+    return nodes.start("lock", arguments);
+  };
+  const auto one = cross("a", "b");
+  const auto two = cross("b", "a");
+  for (const auto shell : {read_pid(*one), read_pid(*two)})
+    kill(shell, SIGUSR1);
+  CHECK(std::set{one->wait(in_time), two->wait(in_time)} == std::set<std::optional<int>>{0, 1});
 }
 
 } // namespace nested_lock_test
