@@ -112,7 +112,7 @@ TEST_CASE("R25: the cluster frees some keys of an owner, without their delay") {
   for (const std::uint32_t co_holders : {0U, 1U}) {
     registry::test::world x;
     const auto a = x.join("a");
-    auto outer = x.make_acquire(a, 1, {"42", "y", "z"});
+    auto outer = x.make_acquire(a, 1, {"y", "z", "42"});
     outer.co_holders = co_holders;
     outer.delay_ms = 5000;
     REQUIRE(x.ask(outer).code == status::granted);

@@ -170,7 +170,7 @@ def wait(handle: ctypes.c_uint64, is_done: Callable[[int], bool], timeout: float
     """Calls `is_done` with times in milliseconds, until it returns True or the timeout has passed."""
     left = milliseconds(timeout)
     queue = greenlet_queue()
-    if queue is None and threading.current_thread() is not threading.main_thread():
+    if queue is None and threading.get_ident() != threading.main_thread().ident:
         return is_done(left)
     deadline = math.inf if left == _c.FOREVER else time.monotonic() + left / 1000
     if queue is None:

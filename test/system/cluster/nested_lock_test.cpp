@@ -132,8 +132,8 @@ TEST_CASE("nested lock: of two that wait for each other's enclosing lock, one is
   const auto cross = [&](const std::string& own, const std::string& other) {
     auto arguments = around(nodes, {other, "--", "true"}, own);
     // The inner one starts when both outer ones hold.
-    const words gate{
-      "sh", "-c", R"(trap 'exec "$@"' USR1; echo $$; while sleep 0.05; do :; done)", "sh"};
+    const words gate{"sh", "-c", R"(trap 'exec "$@"' USR1; echo $$; while sleep 0.05; do :; done)",
+                     "sh"};
     arguments.insert(arguments.begin() + 2, gate.begin(), gate.end());
     return nodes.start("lock", arguments);
   };
