@@ -135,6 +135,37 @@ TEST_CASE("R24: the next session's releases wait again, though one of the last w
   CHECK(x.take_news().returned == owners{first});
 }
 
+TEST_CASE("R25: a strict lock that has outlived its session frees one of its keys") {
+  world x{1};
+  x.join_all();
+  for (const auto* name : {"a", "b"})
+    x.lock(0, first.value, name, {.kind = ownership::strict, .deadline = {}});
+  x.settle();
+  const auto lost = x.at(0).session();
+  x.expire(lost);
+  REQUIRE(x.until([&] { return x.at(0).session().valid() && x.at(0).session() != lost; }));
+  x.at(0).release_keys(x.now, {second, first, {key("a")}}, ownership::strict);
+  CHECK(x.at(0).take_release_news().empty());
+  REQUIRE(x.until([&] { return !x.holder("a"); }));
+  CHECK(x.holder("b") == owner_id{lost, first});
+  CHECK(x.at(0).take_release_news().stored == owners{second});
+}
+
+TEST_CASE("V1: below level 7, a release of keys returns at once and frees nothing") {
+  world x{1, {}, {}, registry::oldest_served_level};
+  x.join_all();
+  for (const auto* name : {"a", "b"})
+    x.lock(0, first.value, name, {.kind = ownership::strict, .deadline = {}});
+  x.settle();
+  x.at(0).release_keys(x.now, {second, first, {key("a")}}, ownership::strict);
+  const auto news = x.at(0).take_release_news();
+  CHECK(news.returned == owners{second});
+  CHECK(news.stored == owners{second});
+  x.settle();
+  CHECK(x.logged<registry::owner_exited>() == 0);
+  CHECK(x.holder("a"));
+}
+
 TEST_CASE("a request that times out tells whether the cluster had queued it") {
   world x{1};
   x.join_all();

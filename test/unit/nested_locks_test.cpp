@@ -68,6 +68,11 @@ status lock_inside(registry::test::world& cluster, session_id session, std::uint
   return cluster.ask(request).code;
 }
 
+registry::owner_exited key_release(registry::origin from, owner_id lender,
+                                   const std::string& name) {
+  return {from, lender.session, local_actor_id{9}, {}, false, lender.actor, {key(name)}};
+}
+
 } // namespace
 
 TEST_CASE("R25: a key stays held until its last nested lock ends") {
@@ -126,6 +131,58 @@ TEST_CASE("R25: the cluster frees some keys of an owner, without their delay") {
     x.exit(a, 1);
     CHECK(x.holder("y") == registry::test::owner_name(a, 4));
   }
+}
+
+TEST_CASE("R25: an owner keeps the keys that its waiting request counts on") {
+  registry::test::world x;
+  const auto a = x.join("a");
+  x.lock(a, 1, {"x", "y"});
+  x.lock(a, 2, {"z"});
+  REQUIRE(x.lock(a, 1, {"y", "z"}).code == status::queued);
+  x.ask(key_release(x.from(a), {a, local_actor_id{1}}, "y"));
+  x.exit(a, 2);
+  CHECK(x.holder("y") == registry::test::owner_name(a, 1));
+  CHECK(x.holder("z") == registry::test::owner_name(a, 1));
+}
+
+TEST_CASE("R25: the reaping of a session goes on when the key that it stands at is freed") {
+  registry::test::world x;
+  x.apply(registry::reap{1});
+  registry::open_session opening;
+  opening.node = node_id{7};
+  opening.name = "a";
+  const auto lost = x.ask(opening).opened;
+  const auto b = x.join("b");
+  x.lock(lost, 1, {"bounded"});
+  x.lock(lost, 1, {"kept"}, registry::acquire_mode::wait, ownership::strict);
+  // The reaping begins with the latest lock.
+  x.lock(lost, 1, {"freed"}, registry::acquire_mode::wait, ownership::strict);
+  REQUIRE(x.lock(b, 1, {"freed"}).code == status::queued);
+  x.apply(registry::expire_session{lost, x.reg.epoch()});
+  ++opening.nth;
+  const auto next = x.ask(opening).opened;
+  REQUIRE(x.reg.has_to_reap());
+  x.ask(key_release(x.from(next), {lost, local_actor_id{1}}, "freed"));
+  for (int round = 0; round < 10; ++round)
+    x.apply(registry::reap{1});
+  CHECK(x.holder("freed") == registry::test::owner_name(b, 1));
+  CHECK(x.holder("kept") == registry::test::owner_name(lost, 1));
+  CHECK(x.lock(b, 2, {"bounded"}).code == status::granted);
+}
+
+TEST_CASE("R25: a release of keys needs a lender, and at most 64 well-formed keys") {
+  const session_id session{1};
+  const auto good = key_release({session, seq{1}, seq{1}}, {session, local_actor_id{1}}, "k");
+  std::string why;
+  CHECK(registry::validate(good, why));
+  auto bad = good;
+  bad.lender = {};
+  CHECK_FALSE(registry::validate(bad, why));
+  bad = good;
+  bad.keys.assign(registry::max_keys_per_acquire + 1, key("k"));
+  CHECK_FALSE(registry::validate(bad, why));
+  bad.keys = {term::from_canonical("[1")};
+  CHECK_FALSE(registry::validate(bad, why));
 }
 
 TEST_CASE("R25: two locks that may run side by side do not share a key") {
@@ -266,6 +323,24 @@ TEST_CASE("R3: a cycle is seen through a strict lock that has outlived its sessi
   REQUIRE(lock_inside(x, next, 3, "y", {1}, lost) == status::queued);
   REQUIRE(x.reg.restore(x.reg.image()));
   CHECK(lock_inside(x, b, 2, "x", {1}) == status::deadlock);
+}
+
+TEST_CASE("R3: a node names the lost session of an enclosing strict lock") {
+  agent_test::world x{2};
+  x.join_all();
+  x.lock(0, 1, "x", {.kind = ownership::strict, .deadline = {}});
+  x.lock(1, 1, "y");
+  x.settle();
+  const auto lost = x.at(0).session();
+  x.expire(lost);
+  REQUIRE(x.until([&] { return x.at(0).session().valid() && x.at(0).session() != lost; }));
+  x.lock(1, 1, "x");
+  x.settle();
+  auto inner = request_of(2, {"y"});
+  inner.enclosing = owners_of({1});
+  const auto id = x.at(0).submit(x.now, inner, std::nullopt);
+  REQUIRE(x.until([&] { return x.ended<failed>(0, id).has_value(); }));
+  CHECK(x.ended<failed>(0, id).value().code == errc::deadlock);
 }
 
 TEST_CASE("R3: an enclosing owner that has ended closes no cycle while it is reaped") {

@@ -458,6 +458,18 @@ class Locks(WithVoter):
 
         asyncio.run(main())
 
+    def test_the_blocks_of_a_task_leave_nothing_behind(self):
+        lock = self.join().lock("k")
+
+        async def main():
+            async with lock as held:
+                descriptor = held.fileno()
+            self.assertRaises(OSError, os.fstat, descriptor)
+            gc.collect()
+            self.assertEqual(paxtor._waiting.loop_queue().scopes, set())
+
+        asyncio.run(main())
+
     def test_a_task_that_is_cancelled_as_its_news_arrives_holds_up_no_other(self):
         cluster = self.join()
 
