@@ -66,14 +66,13 @@ def _plain(value: object) -> object:
 
 
 _encode = json.JSONEncoder(allow_nan=False, sort_keys=True, default=_plain).encode
-_quote = json.encoder.encode_basestring_ascii
 
 
 def _key(key: Key) -> bytes:
     try:
         if isinstance(key, (str, Sequence)) and len(key) > _MAX_KEY_BYTES:
             raise ValueError(f"it has more than {_MAX_KEY_BYTES} bytes, so use a hash of it")
-        return (_quote(key) if isinstance(key, str) else _encode(key)).encode()
+        return _encode(key).encode()
     except RecursionError:
         raise Invalid("a key has at most 32 levels") from None
     except (TypeError, ValueError) as problem:

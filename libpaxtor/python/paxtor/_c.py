@@ -87,10 +87,11 @@ class Library:
         self.last_error = declare(quick, "last_error")
         self.last_error.restype = c_char_p
         # These two serve as the `__exit__` of a block. C ignores the further arguments: a function that gets the
-        # status afterwards and gives the result, and the three of an exception.
+        # status and the exception's type afterwards and gives the result, and the three of an exception.
         self.release_then = declare(waits, "release", handle, *[py_object] * 4)
         self.start_release_then = declare(waits, "start_release", handle, handle, *[py_object] * 4)
-        self.release_then.errcheck = self.start_release_then.errcheck = lambda status, _, given: given[-4](status)
+        for function in (self.release_then, self.start_release_then):
+            function.errcheck = lambda status, _, given: given[-4](status, given[-3])
         quick.paxtor_set_last_line_descriptor(last_line_descriptor)
 
 

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     # The flags, holders, lock delay, note and further keys of `_c.LockOptions`.
     _Terms = tuple[int, int, int, bytes | None, ctypes.Array[ctypes.c_char_p] | None]
 
+_COROUTINE_FLAG = 0x80  # CO_COROUTINE
 _NO_EXPIRY = "a lock stays valid for as long as its process is alive and reaches the cluster"
 _OTHER_HABITS = {
     "locked": "use `held.valid` for your own lock, or cluster.observe(key) for any holder",
@@ -78,6 +79,7 @@ class Held(OfThisProcess):
     _scope: _nesting.Scope | None = None
     _acquired_from: tuple[weakref.ref[Lock], object] | None = None
     _is_of_task = False
+    _is_of_statement = False
     _queue: _waiting.LoopQueue | None = None
     """Set by an `async with` statement, which has looked it up already."""
 
@@ -209,6 +211,7 @@ class _BlockEnd:
 
     def _prepare(self, lock: Lock, frame: FrameType) -> Callable[..., Any]:
         held = Held(lock._cluster)
+        held._is_of_statement = True
         prepared = lock._prepared[frame] = weakref.ref(held)
         entered = lock._entered[-1:]
         if entered:
@@ -219,15 +222,18 @@ class _BlockEnd:
         else:
             queue = _waiting.greenlet_queue()
 
-        def finish(status: int) -> Awaitable[None] | None:
+        def finish(status: int, raised: object) -> Awaitable[None] | None:
             ended = held
             if lock._prepared.get(frame) is prepared:
                 del lock._prepared[frame]
                 ended = entered[0] if entered else held
             lock._close_block(ended)
             if isinstance(queue, _waiting.LoopQueue):
-                if status != _c.PENDING:
-                    return ended._finish_async(queue, status)
+                if status == _c.INVALID:  # The queue may have gone with its closed loop.
+                    _c.library().start_release(ended._handle, 0)
+                # A coroutine that is being closed cannot wait.
+                if status != _c.PENDING or raised is GeneratorExit and frame.f_code.co_flags & _COROUTINE_FLAG:
+                    return ended._finish_async(None, status)
                 ended._forget()
                 return queue.expect(ended._handle.value)
             ended._finish_in(queue, status)
@@ -347,7 +353,7 @@ class Lock(OfThisProcess):
         """`frame` has entered the block. It is None without a block. Returns as `_request`."""
         timeout_ms = self._timeout_ms if self._cluster._has_joined else self._cluster._await_join(self._timeout_ms)
         loop = _waiting.running_loop() if frame else None
-        outer = self._request(held, timeout_ms, frame, loop and _waiting.loop_queue(loop))
+        outer = self._request(held, timeout_ms, frame, _waiting.loop_queue(loop) if loop else None)
         _waiting.wait(held._handle, lambda ms: checked(_c.library().wait(held._handle, ms)), None)
         held._read_grant(self._key_count)
         return outer
@@ -379,7 +385,7 @@ class Lock(OfThisProcess):
         blocked = outer
         if frame is not None:
             task = sys.modules["asyncio"].current_task(queue.loop) if queue else None
-            held._scope, outer, blocked = _nesting.enter(frame, task)
+            held._scope, outer, blocked = _nesting.enter(frame, task, held._is_of_statement)
             if queue and task:
                 if not held._is_of_task:
                     blocked += [scope for known in list(queue.scopes) if (scope := known()) and scope.task is not task]
@@ -425,7 +431,10 @@ class Lock(OfThisProcess):
     async def _end_entered_async(self, *exception: object) -> None:
         held = self._entered[-1]
         self._close_block(held)
-        await held._release_async()
+        if exception[:1] == (GeneratorExit,) or not _waiting.running_loop():
+            held._release()
+        else:
+            await held._release_async()
 
 
 def _callers(scopes: list[_nesting.Scope]) -> ctypes.Array[ctypes.c_uint64]:

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 _ENTERS_FOR_ITS_CALLER = frozenset(("__enter__", "__aenter__", "enter_context", "enter_async_context"))
 _GENERATOR_FLAGS = 0x20 | 0x200  # CO_GENERATOR and CO_ASYNC_GENERATOR. The module inspect takes long to import.
 _CALL_WITH_STAR = opcode.opmap["CALL_FUNCTION_EX"]
+_HAS_WITH = opcode.opmap["WITH_EXCEPT_START"]
 _numbers = itertools.count(1)
 
 
@@ -52,19 +53,40 @@ def _runs_a_job(frame: FrameType) -> bool:
     return frame.f_code.co_code[frame.f_lasti] == _CALL_WITH_STAR
 
 
-def _frame_with_block(frame: FrameType) -> FrameType:
-    """Skips the functions that enter a block for their caller, such as a `contextmanager`."""
+def _within(task: Task[object] | None, stack: list[FrameType]) -> list[FrameType]:
+    first_of_task: Any = getattr(task.get_coro(), "cr_frame", None) if task else None
+    return stack[:stack.index(first_of_task) + 1] if first_of_task in stack else stack
+
+
+def _user_of_exit_stack(entering: FrameType, task: Task[object] | None) -> FrameType | None:
+    """The outermost function that has a `with` statement, and that ExitStack in a variable. Helpers may fill it."""
+    exit_stack = entering.f_locals.get("self", entering)
+    return next((above for above in reversed(_within(task, list(_stack(entering)))[1:])
+                 if _HAS_WITH in above.f_code.co_code[::2]
+                 and any(value is exit_stack for value in list(above.f_locals.values()))), None)
+
+
+def _frame_with_block(frame: FrameType, task: Task[object] | None, is_statement: bool) -> tuple[FrameType, bool]:
+    """Skips the functions that enter a block for their caller, such as a `contextmanager`.
+
+    It also tells whether the result is a pool or an event loop, which has only run such a function as a job.
+    """
+    if not is_statement:  # The helper of an `__enter__`.
+        helpers = itertools.takewhile(lambda above: not above.f_code.co_flags & _GENERATOR_FLAGS,
+                                      _within(task, list(_stack(frame))))
+        frame = next((above for above in helpers if above.f_code.co_name in _ENTERS_FOR_ITS_CALLER), frame)
+    user = None
     while (caller := frame.f_back) is not None and (
             frame.f_code.co_name in _ENTERS_FOR_ITS_CALLER
             or frame.f_code.co_flags & _GENERATOR_FLAGS and caller.f_code.co_name in ("__enter__", "__aenter__")):
-        frame = caller
-    return frame
+        user = _user_of_exit_stack(frame, task) if frame.f_code.co_name.startswith("enter_") else None
+        frame = user or caller
+    return frame, user is None and _runs_a_job(frame)
 
 
 def _related(frame: FrameType, task: Task[object] | None, known: list[Scope]) -> tuple[list[Scope], list[Scope]]:
     stack = list(_stack(frame))
-    first_of_task: Any = getattr(task.get_coro(), "cr_frame", None) if task else None
-    in_task = stack[:stack.index(first_of_task) + 1] if first_of_task in stack else stack
+    in_task = _within(task, stack)
     outer = [scope for above in in_task if (scope := _of_generators.get(above))] if _of_generators else []
     blocked = []
     running, in_job = set(stack), None
@@ -73,7 +95,9 @@ def _related(frame: FrameType, task: Task[object] | None, known: list[Scope]) ->
             # Its generator has yielded, or its function has returned. If the code that is to end it runs here, it
             # cannot end while we wait. It lends nothing, because that code may have passed it on to another thread.
             in_job = in_job or set(itertools.takewhile(lambda above: not _runs_a_job(above), stack))
-            if scope.task is task and (scope.consumer in running
+            # A coroutine that has returned does not remember its caller, so its task stands for that.
+            is_of_task = task is not None and not scope.frame.f_code.co_flags & _GENERATOR_FLAGS
+            if scope.task is task and (is_of_task or scope.consumer in running
                                        or not in_job.isdisjoint(_stack(scope.consumer or scope.frame))):
                 blocked.append(scope)
         elif scope in outer:
@@ -85,23 +109,23 @@ def _related(frame: FrameType, task: Task[object] | None, known: list[Scope]) ->
     return outer, blocked
 
 
-def enter(frame: FrameType, task: Task[object] | None) -> tuple[Scope, list[Scope], list[Scope]]:
+def enter(frame: FrameType, task: Task[object] | None, is_statement: bool) -> tuple[Scope, list[Scope], list[Scope]]:
     """Returns the scope of a new block, those whose locks it may reenter, and those that it only holds up.
 
-    `frame` has called `__enter__`.
+    `frame` has called `__enter__`, in a `with` statement or by name.
     """
-    frame = _frame_with_block(frame)
-    known = [*filter(None, map(weakref.ref.__call__, _scopes.get()))]
+    frame, is_pool = _frame_with_block(frame, task, is_statement)
+    known = [scope for reference in _scopes.get() if (scope := reference()) is not None]
     outer, blocked = _related(frame, task, known) if known or _of_generators else ([], [])
     for scope in outer:
         if scope.frame is frame:
             return scope, outer, blocked
     own = Scope(frame, task)
-    if _runs_a_job(frame):
+    if is_pool:
         return own, outer, blocked
     if frame.f_code.co_flags & _GENERATOR_FLAGS:
         _of_generators[frame] = own
         consumer = next((above for above in _stack(frame) if not above.f_code.co_flags & _GENERATOR_FLAGS), None)
         own.consumer = None if consumer is None or _runs_a_job(consumer) else consumer
-    _scopes.set((*map(weakref.ref, known), weakref.ref(own)))
+    _scopes.set(tuple([weakref.ref(scope) for scope in (*known, own)]))
     return own, outer, blocked

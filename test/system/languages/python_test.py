@@ -221,14 +221,27 @@ class Locks(WithVoter):
             with lock:
                 pass
 
-        def open_in(stack):
-            stack.enter_context(lock)
+        owner = types.SimpleNamespace()
+
+        def open_in_owner():
+            owner.stack.enter_context(lock)
+
+        async def open_in_owner_async():
+            await owner.stack.enter_async_context(lock)
+
+        async def main():
+            async with contextlib.AsyncExitStack() as owner.stack:
+                await open_in_owner_async()
+                with self.assertRaises(paxtor.Deadlock):
+                    async with lock:
+                        pass
 
         for _ in block(lock):
             self.assertRaises(paxtor.Deadlock, write)
-        with contextlib.ExitStack() as stack, self.assertRaises(paxtor.Deadlock):
-            open_in(stack)
+        with contextlib.ExitStack() as owner.stack, self.assertRaises(paxtor.Deadlock):
+            open_in_owner()
             write()
+        asyncio.run(main())
 
     def test_a_generator_reenters_its_lock_wherever_it_is_resumed(self):
         lock = self.join().lock("k", timeout=30)
@@ -457,6 +470,78 @@ class Locks(WithVoter):
                 observer.close()
 
         asyncio.run(main())
+
+    def test_a_block_that_a_helper_has_entered_is_reentrant(self):
+        cluster = self.join()
+
+        def take(stack, *keys):
+            return [stack.enter_context(cluster.lock(key, timeout=PATIENCE)) for key in keys]
+
+        class Wrapper:
+            def open(self):
+                return lock.__enter__()
+
+            def __enter__(self):
+                return self.open()
+
+            def __exit__(self, *exception):
+                lock.__exit__(*exception)
+
+        lock, keys = cluster.lock("a", timeout=PATIENCE), ["a", "b"]
+        with contextlib.ExitStack() as stack:
+            tokens = [held.token for held in take(stack, *keys)]
+            self.assertEqual([held.token for held in take(stack, *keys)], tokens)
+        with Wrapper() as outer, cluster.lock("a", timeout=0) as inner:
+            self.assertEqual(inner.token, outer.token)
+
+        async def take_async(stack):
+            return await stack.enter_async_context(cluster.lock("a"))
+
+        async def main():
+            async with contextlib.AsyncExitStack() as stack:
+                outer = await take_async(stack)
+                async with cluster.lock("a", timeout=0) as inner:
+                    self.assertEqual(inner.token, outer.token)
+
+        asyncio.run(main())
+
+    def test_a_task_that_is_dropped_in_its_block_releases_the_lock(self):
+        cluster = self.join()
+        ended = []
+
+        async def in_statement(entered):
+            async with cluster.lock("k"):
+                entered.set_result(None)
+                await entered.get_loop().create_future()
+
+        async def in_stack(entered):
+            async with contextlib.AsyncExitStack() as stack:
+                await stack.enter_async_context(cluster.lock("k"))
+                entered.set_result(None)
+                await entered.get_loop().create_future()
+
+        async def run(hold, entered):
+            try:
+                await hold(entered)
+            finally:
+                ended.append(hold)
+
+        for hold in (in_statement, in_stack):
+            for is_closed in (False, True):
+                loop = asyncio.new_event_loop()
+                loop.set_exception_handler(lambda *_: None)
+                entered = loop.create_future()
+                task = loop.create_task(run(hold, entered))
+                loop.run_until_complete(entered)
+                still_open = loop.close() if is_closed else loop
+                del loop, entered, task
+                with warnings.catch_warnings():
+                    warnings.simplefilter("ignore")
+                    gc.collect()
+                self.assertIs(ended.pop(), hold)
+                cluster.lock("k", timeout=PATIENCE).acquire().release()
+                if still_open:
+                    still_open.close()
 
     def test_the_blocks_of_a_task_leave_nothing_behind(self):
         lock = self.join().lock("k")
