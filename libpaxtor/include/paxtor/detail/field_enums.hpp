@@ -154,7 +154,7 @@ struct part_finder {
     using T = std::remove_cvref_t<Field>;
     using inner = part_finder<Wanted, Depth - 1>;
     if constexpr (Wanted::template include<T>())
-      return true;
+      return true; // NOLINT(bugprone-branch-clone): the order of the conditions matters
     else if constexpr (std::is_array_v<T>)
       return finds<std::remove_extent_t<T>>();
     else if constexpr (!is_complete_class<T>)
