@@ -80,10 +80,11 @@ bool session_owners::ended(local_actor_id actor, const std::string& reason) {
 bool session_owners::release_keys(unused_keys unused) {
   const bool is_open = is_known(unused.lender) && session_.at == session_phase::open;
   const auto holds_in = is_open ? session_.id : outlived_by(unused.lender);
-  if (!holds_in.valid() || session_.level < registry::nested_locks_level)
+  registry::owner_exited report{{},    holds_in,      unused.release,        {},
+                                false, unused.lender, std::move(unused.keys)};
+  if (!holds_in.valid() || report.level() > session_.level)
     return false;
-  io_.commands.push(registry::owner_exited{
-    {}, holds_in, unused.release, {}, false, unused.lender, std::move(unused.keys)});
+  io_.commands.push(std::move(report));
   return true;
 }
 
