@@ -235,6 +235,7 @@ std::shared_ptr<embedded_node> handle_table::remove(handle& released, table_guar
   auto node = released.take_node();
   handles_.erase(released.number());
   released.end(released_);
+  released.close_descriptor();
   released.close(guard);
   return node;
 }

@@ -43,8 +43,12 @@ handle::handle(paxtor_handle number, std::shared_ptr<embedded_node> node)
     : number_(number), node_(std::move(node)) {}
 
 handle::~handle() {
+  close_descriptor();
+}
+
+void handle::close_descriptor() {
   if (event_ >= 0)
-    ::close(event_);
+    ::close(std::exchange(event_, -1));
 }
 
 void handle::end(const handle_end& reason) {

@@ -53,6 +53,8 @@ public:
 
   /// The caller closes it.
   [[nodiscard]] int open_descriptor();
+  /// Closes its own copy. The node's thread may keep a released handle for a moment.
+  void close_descriptor();
   /// As `paxtor_notify`.
   void notify_once(std::shared_ptr<queue_handle> queue);
   void forget_queue(const std::shared_ptr<queue_handle>& queue);
