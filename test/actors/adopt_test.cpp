@@ -280,18 +280,20 @@ TEST_CASE_FIXTURE(stage, "adopt: a blocking child finishes its backlog in a move
   const gate busy;
   const auto handle = voter.api.name("k", "puppet");
   caf::actor instance;
+  caf::actor child;
   REQUIRE(ask(handle, [&](self_ptr self) {
-            const auto child = self->spawn<caf::hidden>([](caf::blocking_actor* own) {
+            child = self->spawn<caf::hidden>([](caf::blocking_actor* own) {
               bool runs = true;
               own->receive_while(runs)([](int number) { run_step(nullptr, number); },
                                        [&runs](const caf::exit_msg&) { runs = false; });
             });
             paxtor::adopt(self, child);
             tell(child, busy.wait());
-            tell(child, job, backlog);
             instance = caf::actor{self};
           }).ok());
   busy.await_arrival();
+  // Only now: with CAF 1.x, nothing overtakes the messages that a blocking actor has fetched.
+  tell(std::exchange(child, {}), job, backlog);
   const auto first = context_of(handle);
   drain();
   REQUIRE(eventually([&] { return has_ended(instance); }));
