@@ -382,7 +382,7 @@ class Lock(OfThisProcess):
         flags, holders, delay_ms, note, more_keys = self._terms
         caller = 0
         outer: list[_nesting.Scope] = []
-        blocked = outer
+        blocked: list[_nesting.Scope] = []
         if frame is not None:
             task = sys.modules["asyncio"].current_task(queue.loop) if queue else None
             held._scope, outer, blocked = _nesting.enter(frame, task, held._is_of_statement)

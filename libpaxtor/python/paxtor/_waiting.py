@@ -61,8 +61,7 @@ class _Queue:
 
     def _take_waiters(self) -> list[Any]:
         checked(_c.library().read_queue(self.handle, self._numbers, _READ_AT_ONCE, self._count))
-        take = self._waiters.pop
-        return [waiter for number in self._numbers[:self._count.value] for waiter in take(number, ())]
+        return [waiter for number in self._numbers[:self._count.value] for waiter in self._waiters.pop(number, ())]
 
     def _forget(self, number: int, waiter: object) -> None:
         if waiter in (others := self._waiters.get(number, [])):
