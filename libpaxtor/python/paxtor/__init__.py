@@ -50,6 +50,8 @@ _OTHER_ARGUMENTS = {
 
 
 def _text(text: str) -> bytes:
+    if not isinstance(text, str):
+        raise TypeError(f"a note must be a str, and not {type(text).__name__}")
     if "\0" in text:
         raise Invalid("a note or an option has a zero byte: remove it")
     return text.encode(errors="surrogateescape")
@@ -106,14 +108,14 @@ class Cluster(OfThisProcess):
                             f'"{second}" for that key')
         if len(more_keys) >= _MAX_KEYS:
             raise Invalid(f"a lock has at most {_MAX_KEYS} keys")
-        if not 1 <= holders <= SHARED:
-            raise Invalid(f"holders is {holders}: use 1 to {SHARED}")
+        if not (hasattr(holders, "__index__") and 1 <= holders <= SHARED):
+            raise Invalid(f"holders is {holders!r}: use 1 to {SHARED}")
         if timeout is not None and not hasattr(timeout, "__float__"):
             raise TypeError(f"timeout is {timeout!r}: write a number of seconds")
         if timeout is not None and timeout < 0:
             raise Invalid("timeout is negative: use None to wait forever, or 0 not to wait")
-        if lock_delay < 0:
-            raise Invalid("lock_delay is negative: use 0 to 10 minutes")
+        if lock_delay and not (hasattr(lock_delay, "__float__") and lock_delay > 0):
+            raise Invalid(f"lock_delay is {lock_delay!r}: use 0 to 600 seconds")
         others_in_c = (ctypes.c_char_p * (len(more_keys) + 1))(*map(_key, more_keys)) if more_keys else None
         terms = (_c.JSON_KEYS | (_c.STRICT if strict else 0), operator.index(holders),
                  _waiting.milliseconds(lock_delay) if lock_delay else 0, _text(note) if note else None, others_in_c)

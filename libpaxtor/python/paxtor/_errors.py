@@ -62,14 +62,15 @@ for _kind in _BY_CODE.values():
     _kind.__module__ = "paxtor"
 
 
-def checked(status: int) -> bool:
+def checked(status: int, advice: str = "") -> bool:
     """Returns False for PAXTOR_PENDING, and raises for an error."""
     if status <= _c.PENDING:
         return status == _c.OK
-    raise _error_of(status)  # As a variable, it would form a cycle with this frame, and keep its callers' objects.
+    # As a variable, the error would form a cycle with this frame, and keep its callers' objects.
+    raise _error_of(status, advice)
 
 
-def _error_of(status: int) -> Error:
-    error = _BY_CODE.get(status, Error)(_c.library().last_error().decode(errors="replace"))
+def _error_of(status: int, advice: str) -> Error:
+    error = _BY_CODE.get(status, Error)(_c.library().last_error().decode(errors="replace") + advice)
     error.code = status
     return error

@@ -15,7 +15,7 @@ from types import FrameType
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from . import _c, _children, _nesting, _waiting
-from ._errors import Invalid, checked
+from ._errors import Deadlock, Invalid, checked
 from ._handles import Descriptor, OfThisProcess
 
 if TYPE_CHECKING:
@@ -26,6 +26,8 @@ if TYPE_CHECKING:
 
 _COROUTINE_FLAG = 0x80  # CO_COROUTINE
 _NO_EXPIRY = "a lock stays valid for as long as its process is alive and reaches the cluster"
+_NOT_INSIDE = (". Only the code inside a block gets its lock again. A block that a generator or a function has left "
+               "open may belong to another thread by now")
 _OTHER_HABITS = {
     "locked": "use `held.valid` for your own lock, or cluster.observe(key) for any holder",
     "owned": "use `held.valid`, where `held` is the result of `with` or acquire()",
@@ -47,12 +49,18 @@ os.register_at_fork(after_in_child=_renew_guard)
 
 # For each Held that is not released, unless a `with` statement will do that.
 # A `__del__` would run for the others too, and could swallow an interrupt.
-_watched: dict[int, weakref.ref[Held]] = {}
+_watched: dict[int, weakref.ref[Any]] = {}
 
 
 # At shutdown, the module's names may be gone.
-def _warn_if_held(number: int, handle: ctypes.c_uint64, _: object,
+def _watch_handle(number: int, handle: ctypes.c_uint64, _: object,
                   is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
+    """The collector calls this before it closes a coroutine, which may release the lock. The handle goes afterwards."""
+    if not is_finalizing():
+        _watched[number] = weakref.ref(handle, functools.partial(_warn_if_held, number, handle.value))
+
+
+def _warn_if_held(number: int, handle: int, _: object, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
     if is_finalizing():
         return
     _watched.pop(number, None)
@@ -173,7 +181,7 @@ class Held(OfThisProcess):
             await queue.posted(self._handle.value)
 
     def _watch(self) -> None:
-        _watched[id(self)] = weakref.ref(self, functools.partial(_warn_if_held, id(self), self._handle))
+        _watched[id(self)] = weakref.ref(self, functools.partial(_watch_handle, id(self), self._handle))
 
     def _forget(self) -> None:
         _watched.pop(id(self), None)
@@ -255,7 +263,7 @@ class Lock(OfThisProcess):
         self._terms = terms
         self._prepared: dict[FrameType, weakref.ref[Held]] = {}
         """By the frame of a `with` statement that is about to enter. Only its `__exit__` keeps each alive."""
-        self._acquired: dict[object, list[Held]] = {}
+        self._acquired: dict[object, dict[Held, None]] = {}
         """What `acquire` has returned to each thread or task."""
         self._entered: list[Held] = []
         """The open blocks without such a statement, as of an ExitStack. Each is inside the one before."""
@@ -286,10 +294,12 @@ class Lock(OfThisProcess):
     def release(self) -> None:
         """Releases what `acquire` has last returned to this thread or task."""
         # Another's lock would be wrong after a failed `acquire`, as in a `finally`, or after a loss.
-        if not (mine := self._acquired.get(_caller())):
+        with _guard:
+            latest = next(reversed(self._acquired.get(_caller(), {})), None)
+        if latest is None:
             raise Invalid("this Lock is not acquired by this thread or task. To release it elsewhere, write `held = "
                           "lock.acquire()` and `held.release()`. A `with` block releases by itself")
-        mine[-1].release()
+        latest.release()
 
     # An interrupt may follow any call, so none stands between the end of `try` and the block.
     def __enter__(self) -> Held:
@@ -339,13 +349,13 @@ class Lock(OfThisProcess):
         caller = _caller()
         held._acquired_from = weakref.ref(self), caller
         with _guard:
-            self._acquired.setdefault(caller, []).append(held)
+            self._acquired.setdefault(caller, {})[held] = None
         return held
 
     def _drop(self, held: Held, caller: object) -> None:
         with _guard:
-            if held in (mine := self._acquired.get(caller, [])):
-                mine.remove(held)
+            if held in (mine := self._acquired.get(caller, {})):
+                del mine[held]
                 if not mine:
                     del self._acquired[caller]
 
@@ -398,7 +408,7 @@ class Lock(OfThisProcess):
             options.outer_callers, options.blocked_callers = _callers(outer), _callers(blocked)
         _children.pass_on_marks()
         if status := _c.library().request(self._cluster._handle, self._key, timeout_ms, options, held._handle):
-            checked(status)
+            checked(status, _NOT_INSIDE if blocked and status == Deadlock.code else "")
         return outer
 
     def _note_entered(self, held: Held, outer: list[_nesting.Scope]) -> None:

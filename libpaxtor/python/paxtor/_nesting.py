@@ -6,12 +6,13 @@ serves another request, which must not get that lock. So a block encloses only w
 
 from __future__ import annotations
 
+import contextlib
 import contextvars
 import itertools
 import opcode
 import weakref
 from collections.abc import Iterator
-from types import FrameType
+from types import FrameType, MemberDescriptorType
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
@@ -58,12 +59,38 @@ def _within(task: Task[object] | None, stack: list[FrameType]) -> list[FrameType
     return stack[:stack.index(first_of_task) + 1] if first_of_task in stack else stack
 
 
+def _attributes(value: object, names: set[str]) -> list[object]:
+    """Those that are stored, so that no property runs."""
+    found: list[object] = []
+    with contextlib.suppress(Exception):  # A proxy may raise anything.
+        stored = object.__getattribute__(value, "__dict__")
+        found += [stored[name] for name in stored.keys() & names]
+    for members in map(vars, type(value).__mro__):
+        for name in members.keys() & names:
+            if isinstance(slot := members[name], MemberDescriptorType):
+                with contextlib.suppress(AttributeError):
+                    found.append(slot.__get__(value))
+    return found
+
+
+def _named_by(frame: FrameType) -> Iterator[object]:
+    """Its variables, and the globals and attributes that its code names."""
+    names = set(frame.f_code.co_names)
+    values = [*frame.f_locals.values(), *map(frame.f_globals.get, names)]
+    seen = set()
+    for value in values:
+        if id(value) not in seen:
+            seen.add(id(value))
+            yield value
+            values += _attributes(value, names)
+
+
 def _user_of_exit_stack(entering: FrameType, task: Task[object] | None) -> FrameType | None:
-    """The outermost function that has a `with` statement, and that ExitStack in a variable. Helpers may fill it."""
+    """The outermost function that has a `with` statement, and names that ExitStack. Helpers may fill it."""
     exit_stack = entering.f_locals.get("self", entering)
     return next((above for above in reversed(_within(task, list(_stack(entering)))[1:])
                  if _HAS_WITH in above.f_code.co_code[::2]
-                 and any(value is exit_stack for value in list(above.f_locals.values()))), None)
+                 and any(value is exit_stack for value in _named_by(above))), None)
 
 
 def _frame_with_block(frame: FrameType, task: Task[object] | None, is_statement: bool) -> tuple[FrameType, bool]:

@@ -221,27 +221,67 @@ class Locks(WithVoter):
             with lock:
                 pass
 
-        owner = types.SimpleNamespace()
+        def left_open():
+            stack = contextlib.ExitStack()
+            stack.enter_context(lock)
+            return stack
 
-        def open_in_owner():
-            owner.stack.enter_context(lock)
-
-        async def open_in_owner_async():
-            await owner.stack.enter_async_context(lock)
+        async def left_open_async():
+            stack = contextlib.AsyncExitStack()
+            await stack.enter_async_context(lock)
+            return stack
 
         async def main():
-            async with contextlib.AsyncExitStack() as owner.stack:
-                await open_in_owner_async()
+            async with await left_open_async():
                 with self.assertRaises(paxtor.Deadlock):
                     async with lock:
                         pass
 
         for _ in block(lock):
             self.assertRaises(paxtor.Deadlock, write)
-        with contextlib.ExitStack() as owner.stack, self.assertRaises(paxtor.Deadlock):
-            open_in_owner()
+        with left_open(), self.assertRaisesRegex(paxtor.Deadlock, "has left open"):
             write()
         asyncio.run(main())
+
+    def test_a_helper_may_fill_an_exit_stack_in_an_attribute(self):
+        cluster = self.join()
+        lock = cluster.lock("k", timeout=0)
+
+        class Job:
+            __slots__ = ("parts", "stack")
+
+            @property
+            def broken(self):
+                raise AssertionError
+
+            def take(self):
+                return self.parts.stack.enter_context(lock)
+
+            async def take_async(self):
+                return await self.stack.enter_async_context(lock)
+
+            def run(self):
+                self.parts = types.SimpleNamespace()
+                with contextlib.ExitStack() as self.parts.stack:
+                    outer = self.take()
+                    with lock as inner:
+                        return inner.token == outer.token or self.broken
+
+            async def run_async(self):
+                async with contextlib.AsyncExitStack() as self.stack:
+                    outer = await self.take_async()
+                    async with lock as inner:
+                        return inner.token == outer.token
+
+        self.assertTrue(Job().run())
+        self.assertTrue(asyncio.run(Job().run_async()))
+        # The caller of `take` may pass the job on to another thread.
+        job = Job()
+        job.parts = types.SimpleNamespace(**{"stack": contextlib.ExitStack()})
+        job.take()
+        with self.assertRaises(paxtor.Busy), lock:
+            pass
+        vars(job.parts)["stack"].close()
 
     def test_a_generator_reenters_its_lock_wherever_it_is_resumed(self):
         lock = self.join().lock("k", timeout=30)
@@ -535,9 +575,10 @@ class Locks(WithVoter):
                 loop.run_until_complete(entered)
                 still_open = loop.close() if is_closed else loop
                 del loop, entered, task
-                with warnings.catch_warnings():
-                    warnings.simplefilter("ignore")
+                with warnings.catch_warnings(record=True) as warned:
+                    warnings.simplefilter("always")
                     gc.collect()
+                self.assertNotIn("stays held", "".join(str(one.message) for one in warned))
                 self.assertIs(ended.pop(), hold)
                 cluster.lock("k", timeout=PATIENCE).acquire().release()
                 if still_open:
@@ -584,7 +625,8 @@ class Locks(WithVoter):
         cluster = self.join()
         for keys, options in [([b"bytes"], {}), ([math.nan], {}), (["k" * 5000], {}), (["k"], {"note": "a\0b"}),
                               (["k"], {"holders": 0}), (["k"], {"holders": 2**64 + 1}), (["k"], {"lock_delay": 601}),
-                              (["k"], {"lock_delay": -1}), (["k"], {"timeout": math.nan}), (["k"], {"timeout": -1})]:
+                              (["k"], {"lock_delay": -1}), (["k"], {"timeout": math.nan}), (["k"], {"timeout": -1}),
+                              (["k"], {"holders": None}), (["k"], {"lock_delay": "5s"})]:
             with self.subTest(keys=keys, options=options), self.assertRaises(paxtor.Invalid):
                 cluster.lock(*keys, **options).acquire()
         with cluster.lock("k"), self.assertRaises(paxtor.Invalid), cluster.lock("k", strict=True):
