@@ -117,6 +117,7 @@ public:
 
   [[nodiscard]] ground::voter& at(voter_id id) { return *all_.at(id).x; }
 
+  void kill_node(std::size_t i) { agents_.erase(id_of(i)); }
   [[nodiscard]] agent& node(std::size_t i) { return agents_.at(id_of(i)); }
 
   template <class T>

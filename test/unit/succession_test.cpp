@@ -217,6 +217,27 @@ TEST_CASE("L7: move-leader moves to the voter that it names, or says why not") {
   CHECK(x.change(move_to(name_of(x.third))).state == change_state::done);
 }
 
+TEST_CASE("L7: moves in a row do not keep a dead node's session") {
+  membership_world world{3, 1};
+  world.run(1s);
+  const auto move_on = [&] { return world.change(move_to(name_of(after(*world.leader())))); };
+  REQUIRE(move_on().state == change_state::done);
+  const auto began = world.now;
+  REQUIRE(move_on().state == change_state::done);
+  CHECK(world.now - began < 1s);
+
+  world.kill_node(0);
+  REQUIRE(move_on().state == change_state::done);
+  const auto has_session = [&] {
+    return world.at(*world.leader()).machine().ask(registry::query_counts{}).sessions > 0;
+  };
+  REQUIRE(has_session());
+  CHECK(world.ask(move_to(name_of(after(*world.leader())))).why.find("until node n0 has renewed")
+        != std::string::npos);
+  CHECK(move_on().state == change_state::done);
+  CHECK_FALSE(has_session());
+}
+
 TEST_CASE("L7: without a follower that can take over, the offer runs out and the leader leads on") {
   cluster x;
   x.kill(x.third);

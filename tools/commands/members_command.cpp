@@ -164,7 +164,7 @@ void split_node(const std::string& text, std::string& name, std::string& address
 CLI::App* add_change(CLI::App& members, const std::shared_ptr<query_args>& outer,
                      command_line& line, const char* name, const char* help,
                      const std::shared_ptr<change_args>& args) {
-  args->timeout = args->wish.kind == voter_change::move_leader ? "10s" : "5min";
+  args->timeout = "5min";
   auto* sub = members.add_subcommand(name, help);
   add_query_flags(*sub, *args);
   sub->callback([args, outer, &members, sub, &line] {

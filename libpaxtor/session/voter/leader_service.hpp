@@ -71,6 +71,8 @@ public:
   [[nodiscard]] bool barrier_passed() const { return io_.barrier_passed(); }
   /// The epoch in force as far as it is applied here: for proposer::epoch_in_force.
   [[nodiscard]] ballot epoch() const { return io_.epoch; }
+  /// See lessor::unheard_node.
+  [[nodiscard]] std::string unheard_node() const { return lessor_.unheard_node(); }
   /// Commands and messages that were refused without an answer.
   [[nodiscard]] std::uint64_t dropped() const { return io_.dropped; }
 

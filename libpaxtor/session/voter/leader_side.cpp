@@ -87,7 +87,7 @@ void leader_side::route(node_frame frame) {
   }
   if (const auto* change = std::get_if<change_voters>(&frame.what)) {
     if (service_.permits(now_, from, frame.what))
-      membership_.step(now_, frame.from, *change, terms());
+      membership_.step(now_, frame.from, *change, terms(), service_.unheard_node());
   } else if (const auto* report = std::get_if<voter_report>(&frame.what)) {
     membership_.step(now_, *report);
   } else {

@@ -253,6 +253,12 @@ std::string lessor::name_of(node_id node) const {
   return found != sessions_.end() ? found->second.name : to_string(node);
 }
 
+std::string lessor::unheard_node() const {
+  const auto found =
+    std::ranges::find_if(sessions_, [](const auto& known) { return !known.second.clock; });
+  return found != sessions_.end() ? found->second.name : std::string{};
+}
+
 lessor::ttl_range lessor::ttls_in_use() const {
   ttl_range result{io_.options.ttl, io_.options.ttl};
   for (const auto& [id, session] : sessions_) {

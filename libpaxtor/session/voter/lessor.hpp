@@ -72,6 +72,8 @@ public:
   [[nodiscard]] bool is_host(session_id session) const { return sessions_.at(session).is_host; }
   /// The name of a node that has a session, else its id.
   [[nodiscard]] std::string name_of(node_id node) const;
+  /// The name of a node that has not renewed since this epoch began. Empty: all have.
+  [[nodiscard]] std::string unheard_node() const;
 
   struct ttl_range {
     duration shortest;

@@ -541,7 +541,7 @@ void membership::put_forward(paxos::configuration next) {
 }
 
 void membership::step(time_point now, node_id from, const change_voters& what,
-                      const grant_terms& terms) {
+                      const grant_terms& terms, const std::string& unheard_node) {
   now_ = now;
   if (!state_.leading) {
     const auto leader = state_.leader == self_ ? voter_id{} : state_.leader;
@@ -554,6 +554,13 @@ void membership::step(time_point now, node_id from, const change_voters& what,
   ruling verdict;
   if (what.kind == voter_change::look) {
     verdict = judge(what);
+  } else if (what.kind == voter_change::move_leader && !unheard_node.empty() && what.name != name_
+             && member(what.name) != nullptr) {
+    // L7: each leader counts silence anew (S1), so moves in a row would keep a dead node's locks.
+    verdict = {outcome::waiting,
+               "the leader is new, and stays until node " + unheard_node
+                 + " has renewed its lease or lost it",
+               {}};
   } else {
     auto& wanted = wish_for(what);
     judging_since_ = wanted.since;

@@ -92,7 +92,9 @@ public:
   /// As this voter and the live ones have reported it. Standbys do not count.
   [[nodiscard]] store_pressure pressure() const;
 
-  void step(time_point now, node_id from, const change_voters& what, const grant_terms& terms = {});
+  /// `unheard_node` is as in `lessor`.
+  void step(time_point now, node_id from, const change_voters& what, const grant_terms& terms = {},
+            const std::string& unheard_node = {});
   /// Who it is of, it says itself.
   void step(time_point now, const voter_report& what);
 
