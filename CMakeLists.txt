@@ -114,6 +114,13 @@ endif()
 if(PAXTOR_BUILD_TESTS)
   add_subdirectory(test)
 endif()
+# Programs that run from the build's folder find their guardian beside them.
+foreach(folder IN ITEMS examples test/docs/programs)
+  if(PAXTOR_BUILD_TOOLS AND EXISTS "${PROJECT_BINARY_DIR}/${folder}")
+    file(CREATE_LINK "${PROJECT_BINARY_DIR}/tools/paxtor-guardian" "${PROJECT_BINARY_DIR}/${folder}/paxtor-guardian"
+         SYMBOLIC)
+  endif()
+endforeach()
 if(PROJECT_IS_TOP_LEVEL)
   include(PaxtorTidy)
 endif()

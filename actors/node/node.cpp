@@ -3,12 +3,14 @@
 #include <algorithm>
 #include <csignal>
 #include <random>
+#include <stdexcept>
 #include <utility>
 
 #include <caf/actor_system_config.hpp>
 #include <caf/event_based_actor.hpp>
 #include <caf/scoped_actor.hpp>
 #include <caf/send.hpp>
+#include <unistd.h>
 
 #include <paxtor/config.hpp>
 #include <paxtor/error.hpp>
@@ -188,6 +190,11 @@ std::unique_ptr<guardian_keeper> node::make_guardian() const {
   const auto alone = setup.voters.empty();
   std::string why;
   auto made = guardian_keeper::make(std::move(setup), why);
+  // The kernel kills the children of PID 1 at its end.
+  if (!made && !alone && plan_.options.guardian_awaits.empty() && ::getpid() != 1)
+    throw std::runtime_error{"no guardian, so a stopped holder or a dead one's children could run "
+                             "beside the next holder (paxtor.guardian=false accepts that): "
+                             + why};
   if (!made && !alone)
     log_.warn("no guardian: if this process crashes, its locks are freed only after the ttl "
               "(paxtor.guardian=false turns off the guardian and this warning)",

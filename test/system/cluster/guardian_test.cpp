@@ -196,16 +196,13 @@ TEST_CASE("guardian: a strict lock is free when there is a cluster again, howeve
   CHECK(nodes.run("lock", {"--timeout", "20s", "k", "--", "true"}).status == 0);
 }
 
-TEST_CASE("guardian: without the program one line says what that means") {
+TEST_CASE("guardian: without the program a node does not join") {
   three_nodes nodes;
-  const auto lonely = nodes.start("node", {"--name", "lonely", "--json", "--guardian-program",
-                                           "/no/such/program", "--log-level", "warn"});
-  REQUIRE(lonely->read_json(in_time));
-  lonely->signal(SIGTERM);
-  CHECK(lonely->wait(in_time) == 0);
-  const auto said = lonely->read_errors(1s);
-  CHECK(contains(said, "no guardian: if this process crashes"));
-  CHECK(contains(said, "'/no/such/program' is not an executable program"));
+  const auto lonely =
+    nodes.run("node", {"--name", "lonely", "--guardian-program", "/no/such/program"});
+  CHECK(lonely.status == 69);
+  CHECK(contains(lonely.err, "no guardian, so a stopped holder"));
+  CHECK(contains(lonely.err, "'/no/such/program' is not an executable program"));
   // One that ends again and again is mentioned once.
   const auto failing =
     nodes.mark().start({"demo-node", "--voters", nodes.voters(), "--ttl", nodes.ttl(), "--name",
