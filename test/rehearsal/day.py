@@ -237,7 +237,7 @@ class Day:
         self.await_recovery()
 
     def on_drain(self, host: str) -> None:
-        self.operate("drain", "--strict", host)
+        self.operate("drain", host)
         self.on_sigterm(host)
 
     def on_sigterm(self, host: str) -> None:

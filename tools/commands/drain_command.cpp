@@ -31,7 +31,6 @@ using std::chrono::milliseconds;
 struct drain_args : query_args {
   std::string node;
   bool undo = false;
-  bool strict = false;
 };
 
 /// What is left is looked at again after this time, and with it what has found no host so far.
@@ -308,7 +307,7 @@ int fail_with(const drain_args& args, const drain_report& found, const std::stri
   return complain(why, status);
 }
 
-/// Call it before the first move. Even `--strict` only warns, because no work need be lost.
+/// Call it before the first move. It only warns, because no work need be lost.
 void warn_of_locks(client& node, const std::string& drained, milliseconds patience) {
   const auto locks = actors::held_locks(*detail::call_sender::node_of(node.api()), drained,
                                         std::min(patience, milliseconds{5000}));
@@ -346,13 +345,12 @@ int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
         history.ask_host(*node, found, deadline - patience, patience);
       history.add_losses_to(found);
       const auto& failed_start = history.failed_start;
-      if (args.strict && !failed_start.empty() && found.lost == 0)
+      if (!failed_start.empty() && found.lost == 0)
         return fail_with(args, found, "all singletons have moved, but " + failed_start,
                          exit_failure);
       if (!failed_start.empty())
         complain("warning: " + failed_start, exit_ok);
-      if (const auto unhandled =
-            args.strict ? unhandled_messages(*node, args.node, deadline, patience) : "";
+      if (const auto unhandled = unhandled_messages(*node, args.node, deadline, patience);
           !unhandled.empty())
         return fail_with(args, found,
                          "do not stop node " + args.node + ": " + unhandled
@@ -399,9 +397,7 @@ void add_drain_command(CLI::App& app, command_line& line) {
   args->timeout = "60s";
   sub->add_option("NODE", args->node, "the node's name")->required();
   sub->add_flag("--undo", args->undo, "let the node accept singletons again");
-  sub->add_flag("--strict", args->strict,
-                "also exit with 1 if any host fails to start a singleton, even if another one can, "
-                "or if waiting durable messages may need this node's build");
+  sub->add_flag("--strict")->description("changes nothing: every drain is strict");
   add_query_flags(*sub, *args);
   sub->footer(
     R"(The node accepts no new singletons until it is restarted or you run --undo. Each singleton
@@ -411,12 +407,13 @@ instance starts on another node. Two instances never run at once. The host waits
 instance makes progress, and for its move_timeout (30 s) if it makes none. Any loss of work or
 messages fails the drain (status 1), and each later one until --undo. A singleton that no
 other node can host keeps running (status 1, with its name on stderr). If one cannot be
-started on any other node, it starts here again, and the drain stops (status 1). Locks do not
-move: a singleton's locks end when it moves, and the others when the node leaves. The drain
-names them in a warning, which does not change its status.
+started on any other node, it starts here again, and the drain stops (status 1). The status is
+also 1 if any host has failed to start one, or if waiting durable messages may need this node's
+build. Locks do not move: a singleton's locks end when it moves, and the others when the node
+leaves. The drain names them in a warning, which does not change its status.
 
 Example, to restart a program that hosts singletons:
-  paxtor drain --strict shop-1 && systemctl restart shop)");
+  paxtor drain shop-1 && systemctl restart shop)");
 }
 
 } // namespace paxtor::tools

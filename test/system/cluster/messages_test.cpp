@@ -1,4 +1,4 @@
-// `paxtor messages`, and what `status`, `why` and `drain --strict` say about durable messages.
+// `paxtor messages`, and what `status`, `why` and `drain` say about durable messages.
 
 #include <map>
 #include <memory>
@@ -493,13 +493,13 @@ TEST_CASE("messages: a strict drain keeps the last host of a build that a messag
   office.await_errors("only the old release");
   office.add_host("older", "old");
   // The other host handles it.
-  office.succeed({"drain", "first", "--strict", "--timeout", "60s"});
+  office.succeed({"drain", "first", "--timeout", "60s"});
   CHECK(office.texts() == "");
   CHECK(office.ask("stock")["received"] == json::array({"for old"}));
 
   office.succeed({"drain", "first", "--undo"});
   office.ask("shop", {{"to", "stock"}, {"parcel", "box"}});
-  const auto refused = office.run({"drain", "first", "--strict", "--timeout", "2s"});
+  const auto refused = office.run({"drain", "first", "--timeout", "2s"});
   INFO(refused.err);
   CHECK(refused.status == 1);
   CHECK(contains(refused.err, "do not stop node first: it is the last host of its build"));
@@ -507,7 +507,7 @@ TEST_CASE("messages: a strict drain keeps the last host of a build that a messag
   office.succeed({"drain", "first"});
 
   office.add_host("newer", "new");
-  office.succeed({"drain", "first", "--strict"});
+  office.succeed({"drain", "first"});
   CHECK(office.texts() == "box");
   office.succeed({"singleton", "move", "stock", "newer"});
   office.await_state("stock", "received", R"(["for old", "box"])");

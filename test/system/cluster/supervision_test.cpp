@@ -142,18 +142,18 @@ TEST_CASE("supervision: a bad deploy halts the drain, and no singleton vanishes"
   CHECK(cluster.run("rebalance", {"--force"}).status == 1);
 }
 
-TEST_CASE("supervision: a strict drain fails if a start has failed, even if all have moved") {
+TEST_CASE("supervision: a drain fails if a start has failed, even if all have moved") {
   service cluster;
   cluster.add_host("risky-old");
   cluster.start_singletons(12, "picky");
   cluster.add_host("risky-bad");
   cluster.add_host("risky-new");
-  const auto drained = cluster.run("drain", {"--strict", "risky-old"});
+  const auto drained = cluster.run("drain", {"risky-old"});
   CHECK(drained.status == 1);
   CHECK(contains(drained.err, "node risky-bad could not start"));
   CHECK(cluster.singletons_by_node()["risky-new"] == 12);
   CHECK(contains(cluster.run("history", {"n0"}).out, "asked to end: drain"));
-  CHECK(cluster.run("drain", {"--strict", "risky-old"}).status == 0);
+  CHECK(cluster.run("drain", {"risky-old"}).status == 0);
 }
 
 TEST_CASE("supervision: a killed instance fails a drain, and an operator's restart") {
