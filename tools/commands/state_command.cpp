@@ -417,14 +417,15 @@ int run_state_export(const state_args& args, std::chrono::milliseconds patience)
   if (!args.keys.empty() || args.keys_file)
     return export_named_keys(args, patience);
   auto source = open_source(args, patience);
+  progress_reporter progress;
+  const bool is_live = !args.from && (args.skip_damaged || !source.copy_cluster(progress));
   // With a prefix or one kind, the share of the work is unknown.
   const bool is_whole = !args.prefix && chosen_kinds(args).size() > 1;
   state_census census{source};
   const auto total = is_whole ? census.total_bytes() : 0;
   std::uint64_t done = 0;
-  progress_reporter progress;
   digest_writer digests;
-  std::cout << first_export_line(source.time_of_moment(), !args.from) << '\n';
+  std::cout << first_export_line(source.time_of_moment(), is_live) << '\n';
   const auto take = [&](const std::vector<stored_state>& page) {
     for (const auto& state : page) {
       print_export(source, state, digests);
@@ -441,7 +442,7 @@ int run_state_export(const state_args& args, std::chrono::milliseconds patience)
   // Before the last line, so that an import refuses an export that lacks a key. A snapshot file or
   // an archive notices a lost key by itself.
   if (!args.skip_damaged && flush_output().empty()
-      && (is_whole || !args.from || source.is_directory())) {
+      && (is_whole || is_live || source.is_directory())) {
     if (!is_whole)
       census.add_all(progress);
     census.check(progress);
@@ -638,10 +639,10 @@ void add_state_readers(CLI::App& group, command_line& line) {
                   "succeed without the keys that are lost, or hidden by an unfinished import");
     sub->remove_option(sub->get_option("--json"));
     sub->footer(
-      R"(From a running cluster, each state is whole, but the states are of different moments. With
---from, all are of one moment. If you edit the export, keep its last line: with it, an import
-notices that a state has changed meanwhile. From an archive, a named key that had no state then
-is exported as erased.
+      R"(All states are of one moment. For that, a running cluster's state is first copied to TMPDIR. With
+--key, --keys or --skip-damaged, or if you are no operator, its keys are read one after another.
+If you edit the export, keep its last line: with it, an import notices that a state has changed
+meanwhile. From an archive, a named key that had no state then is exported as erased.
 
 Example:
   paxtor state export --from nightly.snap > states.jsonl)");

@@ -417,7 +417,8 @@ TEST_CASE("state import: a warning names the receiver that does not go back with
   CHECK(warnings(exported("01", alice + bob)) == "[]");
   CHECK(contains(warnings(exported("01", alice + bob), "--skip-existing"), "keeps its state"));
   CHECK(contains(warnings(exported("01", alice) + exported("03", bob)), "another point in time"));
-  CHECK(contains(cluster.must({"state", "export"}), R"(,"live":true)"));
+  CHECK(contains(cluster.must({"state", "export", "--key", "bob"}), R"(,"live":true)"));
+  CHECK_FALSE(contains(cluster.must({"state", "export"}), R"("live")"));
   CHECK(contains(warnings(exported("01", alice + bob, R"(,"live":true)")), "another point"));
   CHECK(warnings(exported("03", alice + bob, R"(,"live":true)")) == "[]");
 }

@@ -226,7 +226,7 @@ TEST_CASE("whole backup: a leader that has lost a row gives no backup and no exp
   }
 }
 
-TEST_CASE("whole backup: changes during an export are no loss, and hide none") {
+TEST_CASE("whole backup: an export is of one moment, and a change meanwhile hides no loss") {
   saved_voter cluster;
   // The export waits for its reader, so it has not reached these keys when they change.
   const auto export_during = [&cluster](const std::string& change) {
@@ -236,7 +236,7 @@ TEST_CASE("whole backup: changes during an export are no loss, and hide none") {
   const auto whole = export_during("paxtor state erase k99");
   CHECK_MESSAGE(whole.status == 0, whole.err);
   CHECK_FALSE(contains(whole.err, "warning"));
-  CHECK_FALSE(contains(cluster.files.read("out.jsonl"), R"("k99")"));
+  CHECK(contains(cluster.files.read("out.jsonl"), R"("k99")"));
 
   cluster.lose_row(row_of_a_key);
   cluster.begin();

@@ -26,7 +26,10 @@ registry::backup_part fetch_backup_part(client& node, const registry::backup_cur
   auto part = await<registry::backup_part>(node.system(), patience + std::chrono::seconds{1}, send);
   if (part)
     return std::move(*part);
-  throw failure{describe(part.error()) + ". Nothing was saved", status_of(part.error())};
+  const auto problem = describe(part.error()) + ". Nothing was saved";
+  if (code_of(part.error()) == errc::forbidden)
+    throw download_forbidden{problem, status_of(part.error())};
+  throw failure{problem, status_of(part.error())};
 }
 
 } // namespace

@@ -17,6 +17,11 @@ namespace paxtor::tools {
 /// `chases_writes` is as in `backup_download`.
 using downloaded_page_handler = std::function<void(const registry::cell_page&, bool chases_writes)>;
 
+/// Only an operator may download.
+struct download_forbidden : failure {
+  using failure::failure;
+};
+
 /// `patience` applies to each part. `on_page` reports its own progress. Throws a `failure`.
 [[nodiscard]] session::backup_download download_backup(client& node,
                                                        std::chrono::milliseconds patience,

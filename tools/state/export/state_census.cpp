@@ -4,7 +4,6 @@
 #include <chrono>
 #include <functional>
 #include <string>
-#include <tuple>
 #include <unordered_set>
 #include <vector>
 
@@ -14,8 +13,6 @@
 #include "libpaxtor/registry/old_levels.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/query.hpp"
-#include "tools/state/backup/backup_file.hpp"
-#include "tools/state/backup/state_download.hpp"
 
 namespace paxtor::tools {
 
@@ -66,8 +63,7 @@ void state_census::check(progress_reporter& progress) {
                              + std::to_string(before_.states);
   if (source_.counts().last_index == before_.last_index)
     throw source_.damage(finding);
-  if (!check_rows_of_leader(progress))
-    check_keys_in_feed(progress);
+  check_keys_in_feed(progress);
 }
 
 void state_census::check_keys_in_feed(progress_reporter& progress) {
@@ -108,20 +104,6 @@ void state_census::check_keys_in_feed(progress_reporter& progress) {
   throw failure{"the state changes faster than the export can check that it lacks no key: export "
                 "from a snapshot or an archive, or add --skip-damaged",
                 exit_busy};
-}
-
-bool state_census::check_rows_of_leader(progress_reporter& progress) try {
-  backup_unpacker rows{"the download", progress};
-  const auto on_page = [&rows](const registry::cell_page& page, bool) { rows.add_page(page); };
-  const auto state =
-    download_backup(source_.node(), source_.patience(), progress, on_page).replay_all();
-  if (state)
-    std::ignore = rows.finish(state->image);
-  return static_cast<bool>(state);
-} catch (const incomplete_backup& finding) {
-  throw source_.damage(finding.what());
-} catch (const failure&) {
-  return false;
 }
 
 } // namespace paxtor::tools

@@ -24,12 +24,10 @@ public:
   void add_all(progress_reporter& progress);
 
   /// Throws if a state is missing. If the cluster has changed meanwhile and the counts do not
-  /// match, it reads all the leader's rows. REQUIRES: all listed states were added.
+  /// match, it reads the feed of rows. REQUIRES: all listed states were added.
   void check(progress_reporter& progress);
 
 private:
-  /// False: the leader did not give its rows, for example because this is no operator.
-  [[nodiscard]] bool check_rows_of_leader(progress_reporter& progress);
   /// Counts the keys in the feed of rows (D10), which needs no operator.
   void check_keys_in_feed(progress_reporter& progress);
 

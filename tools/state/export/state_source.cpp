@@ -123,6 +123,21 @@ state_source::state_source(const std::string& path, const std::string& at)
   time_of_moment_ = moment.last_seen;
 }
 
+bool state_source::copy_cluster(progress_reporter& progress) try {
+  backup_unpacker rows{"the download", progress, make_scratch_store};
+  const auto on_page = [&rows](const registry::cell_page& page, bool) { rows.add_page(page); };
+  const auto state = download_backup(*node_, patience_, progress, on_page).replay_all();
+  if (!state)
+    throw failure{state.why(), exit_failure};
+  stored_ = rows.finish(state->image);
+  node_.reset();
+  return true;
+} catch (const incomplete_backup& finding) {
+  throw damage(finding.what());
+} catch (const download_forbidden&) {
+  return false;
+}
+
 std::optional<stored_state> state_source::erasure_of(state_kind kind, const key& name) {
   const auto newest = archive_ ? archive_->find(kind, name.text()) : std::nullopt;
   const auto last = newest ? archive_->last_state(*newest) : std::nullopt;

@@ -31,6 +31,10 @@ public:
   /// Opens an archive at the moment for the typed time `at`, and says which one that is.
   state_source(const std::string& path, const std::string& at);
 
+  /// Copies the running cluster's state of one moment, leaves, and answers from the copy from then
+  /// on. False: this is no operator, and nothing has changed.
+  [[nodiscard]] bool copy_cluster(progress_reporter& progress);
+
   /// Returns the state with the first page of its parts.
   [[nodiscard]] std::optional<stored_state> get(state_kind kind, const key& name);
   /// Adds the other pages. None: the state was erased meanwhile. A state that lacks rows is an
