@@ -26,8 +26,8 @@ if TYPE_CHECKING:
 
 _COROUTINE_FLAG = 0x80  # CO_COROUTINE
 _NO_EXPIRY = "a lock stays valid for as long as its process is alive and reaches the cluster"
-_NOT_INSIDE = (". Only the code inside a block gets its lock again. A block that a generator or a function has left "
-               "open may belong to another thread by now")
+_NOT_INSIDE = (". Only code inside a `with` statement gets that statement's lock again. Use one, also for an "
+               "ExitStack. To pass a lock on to another thread, use acquire()")
 _OTHER_HABITS = {
     "locked": "use `held.valid` for your own lock, or cluster.observe(key) for any holder",
     "owned": "use `held.valid`, where `held` is the result of `with` or acquire()",

@@ -239,7 +239,7 @@ class Locks(WithVoter):
 
         for _ in block(lock):
             self.assertRaises(paxtor.Deadlock, write)
-        with left_open(), self.assertRaisesRegex(paxtor.Deadlock, "has left open"):
+        with left_open(), self.assertRaisesRegex(paxtor.Deadlock, "Use one"):
             write()
         asyncio.run(main())
 
@@ -260,6 +260,13 @@ class Locks(WithVoter):
             async def take_async(self):
                 return await self.stack.enter_async_context(lock)
 
+            def __enter__(self):
+                self.parts = types.SimpleNamespace(stack=contextlib.ExitStack())
+                return self.take()
+
+            def __exit__(self, *exception):
+                self.parts.stack.close()
+
             def run(self):
                 self.parts = types.SimpleNamespace()
                 with contextlib.ExitStack() as self.parts.stack:
@@ -275,13 +282,54 @@ class Locks(WithVoter):
 
         self.assertTrue(Job().run())
         self.assertTrue(asyncio.run(Job().run_async()))
-        # The caller of `take` may pass the job on to another thread.
-        job = Job()
-        job.parts = types.SimpleNamespace(**{"stack": contextlib.ExitStack()})
-        job.take()
-        with self.assertRaises(paxtor.Busy), lock:
-            pass
-        vars(job.parts)["stack"].close()
+        with Job() as outer, lock as inner:
+            self.assertEqual(inner.token, outer.token)
+
+    def test_a_block_that_may_be_passed_on_lends_no_lock(self):
+        cluster = self.join()
+
+        def lock():
+            return cluster.lock("k", timeout=PATIENCE)
+
+        @functools.singledispatch
+        def decorated(_):
+            with lock():
+                pass
+
+        def by_pop_all():
+            with contextlib.ExitStack() as stack:
+                stack.enter_context(lock())
+                passed_on = stack.pop_all()
+                self.assertRaises(paxtor.Deadlock, stack.enter_context, lock())
+            self.assertRaises(paxtor.Deadlock, decorated, None)
+            passed_on.close()
+
+        def without_statement():
+            stack = contextlib.ExitStack()
+            stack.enter_context(lock())
+            with self.assertRaises(paxtor.Deadlock):
+                decorated(None)
+            stack.close()
+
+        def by_name():
+            (entered := lock()).__enter__()
+            with self.assertRaises(paxtor.Deadlock), lock():
+                pass
+            entered.__exit__(None, None, None)
+
+        async def in_task():
+            async with contextlib.AsyncExitStack() as stack:
+                await stack.enter_async_context(lock())
+                passed_on = stack.pop_all()
+                with self.assertRaises(paxtor.Deadlock):
+                    await stack.enter_async_context(lock())
+            await passed_on.aclose()
+
+        by_pop_all()
+        without_statement()
+        by_name()
+        asyncio.run(in_task())
+        self.assert_free(cluster, "k")
 
     def test_a_generator_reenters_its_lock_wherever_it_is_resumed(self):
         lock = self.join().lock("k", timeout=30)
