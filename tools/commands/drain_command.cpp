@@ -125,6 +125,22 @@ event_list events_after(client& node, const event_list& before, std::uint64_t li
   });
 }
 
+/// The history has only the text of an instance's exit reason.
+bool is_orderly_end(const event& ended) {
+  using caf::exit_reason;
+  const std::vector<std::string> beginnings{"asked to end",
+                                            std::string{session::ended_idle},
+                                            std::string{session::ended_retired},
+                                            std::string{session::ended_task},
+                                            describe(caf::error{}),
+                                            describe(make_error(exit_reason::normal)),
+                                            describe(make_error(exit_reason::user_shutdown)),
+                                            describe(make_error(exit_reason::unreachable))};
+  return ended.reason != end_reason::exited
+         || std::ranges::any_of(beginnings,
+                                [&](const auto& text) { return ended.detail.starts_with(text); });
+}
+
 /// What the history has told since a drain began.
 struct drain_history {
   event_list seen;
@@ -134,6 +150,26 @@ struct drain_history {
   std::uint64_t lost = 0;
   std::vector<failed_move> losses{};
   std::uint64_t missed_events = 0;
+  /// The singletons that have left the drained node, and the nodes that have got some.
+  std::set<std::string> moved{};
+  std::set<std::string> heirs{};
+
+  /// An instance that fails in its function counts as started, and then ends.
+  void check_successor(const event& one) {
+    const bool has_moved = moved.contains(one.key);
+    if (one.kind == event_kind::singleton_started && has_moved)
+      heirs.insert(one.who.node);
+    const bool has_failed =
+      one.kind == event_kind::singleton_ended && has_moved && !is_orderly_end(one);
+    const bool has_died = one.kind == event_kind::node_ended && heirs.contains(one.who.node)
+                          && one.reason == end_reason::process_died;
+    if (!failed_start.empty()
+        || !(has_failed || has_died || one.kind == event_kind::singleton_start_failed))
+      return;
+    failed_start = "node " + printable(one.who.node)
+                   + (has_died ? " has died" : " could not start " + printable(bare(one.key)))
+                   + " during the drain, so its build may be bad: " + printable(one.detail);
+  }
 
   /// Call it at each look, because the cluster keeps only its latest events.
   void read_on(client& node, const std::string& drained, milliseconds patience) {
@@ -144,10 +180,10 @@ struct drain_history {
       seen = events_after(node, seen, page_size, patience);
       missed_events += seen.missed;
       for (const auto& one : seen.events) {
-        if (one.kind == event_kind::singleton_start_failed && failed_start.empty())
-          failed_start = "node " + printable(one.who.node) + " could not start "
-                         + printable(bare(one.key))
-                         + " during the drain, so its build may be bad: " + printable(one.detail);
+        if (one.kind == event_kind::singleton_ended && one.who.node == drained)
+          moved.insert(one.key);
+        else
+          check_successor(one);
         if (one.kind == event_kind::singleton_ended && one.who.node == drained
             && one.detail.starts_with(session::ended_with_loss) && lost++ == 0)
           losses = {{one.key, drained, one.detail.substr(session::ended_with_loss.size())}};
@@ -338,6 +374,10 @@ int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
     // One that is not drained has joined since it was.
     if (args.undo)
       return finish(args, found);
+    for (const auto& one : found.left)
+      history.heirs.insert(one.to);
+    if (!first && found.singletons == 0)
+      std::this_thread::sleep_for(look_every); // The last one may fail right after its start.
     history.read_on(*node, args.node, left);
     history.note_new_session(before, found);
     if (found.drained && found.singletons == 0) {

@@ -1,6 +1,7 @@
 #include "test/support/processes/actor_types.hpp"
 
 #include <chrono>
+#include <cstdlib>
 #include <memory>
 #include <stdexcept>
 #include <thread>
@@ -87,6 +88,13 @@ void add_types(caf::actor_system_config& config, const std::string& node) {
     });
     adopt(self, queue);
     self->request(queue, caf::infinite, caf::get_atom_v).then([queue] {});
+    return echo(self);
+  });
+  add_actor_type(config, "fussy", [node](caf::event_based_actor* self) {
+    if (node.ends_with("-bad"))
+      throw std::runtime_error{"no database here"};
+    if (node.ends_with("-fatal"))
+      std::_Exit(1);
     return echo(self);
   });
   if (node.ends_with("-bad"))

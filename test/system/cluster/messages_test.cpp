@@ -487,7 +487,7 @@ TEST_CASE_FIXTURE(post_office, "messages: why names the senders, and a stop keep
   CHECK(running == 2);
 }
 
-TEST_CASE("messages: a strict drain keeps the last host of a build that a message may need") {
+TEST_CASE("messages: a drain keeps the last host of a build that a message may need") {
   post_office office{"new"};
   office.send("shop", "stock", "for old");
   office.await_errors("only the old release");
@@ -504,7 +504,6 @@ TEST_CASE("messages: a strict drain keeps the last host of a build that a messag
   CHECK(refused.status == 1);
   CHECK(contains(refused.err, "do not stop node first: it is the last host of its build"));
   CHECK(contains(refused.err, "parcel"));
-  office.succeed({"drain", "first"});
 
   office.add_host("newer", "new");
   office.succeed({"drain", "first"});

@@ -135,11 +135,24 @@ TEST_CASE("supervision: a bad deploy halts the drain, and no singleton vanishes"
                    [&] { return contains(cluster.run("history", {"n0"}).out, "start failed"); }));
 
   cluster.add_host("risky-new");
-  CHECK(cluster.run("drain", {"risky-old"}).status == 0);
+  CHECK(contains(cluster.run("drain", {"risky-old"}).err, "all singletons have moved, but"));
   CHECK(cluster.singletons_by_node()["risky-new"] == 6);
   CHECK(cluster.order({"move", "n0", "risky-bad"}).status == 1);
   CHECK(cluster.singleton("n0")["node"] == "risky-new");
   CHECK(cluster.run("rebalance", {"--force"}).status == 1);
+}
+
+TEST_CASE("supervision: a drain fails if a successor throws, or its host dies") {
+  for (const auto& [host, finding] :
+       {std::pair{"risky-bad", "no database here"}, std::pair{"risky-fatal", "risky-fatal"}}) {
+    service cluster;
+    cluster.add_host("risky-old");
+    cluster.start_singletons(1, "fussy");
+    cluster.add_host(host);
+    const auto drained = cluster.run("drain", {"risky-old"});
+    CHECK(drained.status == 1);
+    CHECK_MESSAGE(contains(drained.err, finding), drained.err);
+  }
 }
 
 TEST_CASE("supervision: a drain fails if a start has failed, even if all have moved") {
