@@ -480,7 +480,7 @@ void read_import_file(const std::string& file, state_spool& spool, digest_checke
 /// A dry run goes on, because its differences and warnings show what to correct.
 void refuse_risky_import(const change_preview& preview, bool is_dry_run) {
   const auto objection = preview.objection(
-    "import its sender and its receiver from one export of a snapshot or an archive");
+    "import its sender and its receiver from an export of one point in time");
   if (objection.empty())
     return;
   if (!is_dry_run)
@@ -639,8 +639,8 @@ void add_state_readers(CLI::App& group, command_line& line) {
                   "succeed without the keys that are lost, or hidden by an unfinished import");
     sub->remove_option(sub->get_option("--json"));
     sub->footer(
-      R"(All states are of one moment. For that, a running cluster's state is first copied to TMPDIR. With
---key, --keys or --skip-damaged, or if you are no operator, its keys are read one after another.
+      R"(All states are of one moment, for which a running cluster is first copied to TMPDIR.
+With --key, --keys or --skip-damaged, or if you are no operator, its keys are read one by one.
 If you edit the export, keep its last line: with it, an import notices that a state has changed
 meanwhile. From an archive, a named key that had no state then is exported as erased.
 

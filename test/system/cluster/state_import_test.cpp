@@ -418,7 +418,7 @@ TEST_CASE("state import: a warning names the receiver that does not go back with
   CHECK(contains(warnings(exported("01", alice + bob), "--skip-existing"), "keeps its state"));
   CHECK(contains(warnings(exported("01", alice) + exported("03", bob)), "another point in time"));
   CHECK(contains(cluster.must({"state", "export", "--key", "bob"}), R"(,"live":true)"));
-  CHECK_FALSE(contains(cluster.must({"state", "export"}), R"("live")"));
+  CHECK(contains(cluster.must({"state", "export"}), R"(,"live":false)"));
   CHECK(contains(warnings(exported("01", alice + bob, R"(,"live":true)")), "another point"));
   CHECK(warnings(exported("03", alice + bob, R"(,"live":true)")) == "[]");
 }
@@ -447,6 +447,13 @@ TEST_CASE("state import: it needs --force if a message could take effect twice, 
   SUBCASE("its effect is undone without its sender") {
     REQUIRE(cluster.import(bank_line("bob", 30) + answer_line("bob")).status == 0);
     check_needs_force("bob", bank_line("bob", 0), {"--overwrite"});
+  }
+  SUBCASE("a key has changed while the export read them one by one") {
+    const auto states =
+      alice + bank_line("bob", 0) + bank_line("carol", 1, R"(,"at":"2026-01-02T00:00:00.000Z")");
+    const std::string begin =
+      R"({"begin":"paxtor-state","format":1,"at":"2026-01-01T00:00:00.000Z","live":true})";
+    check_needs_force("carol", begin + "\n" + states + R"({"end":"paxtor-state"})", {});
   }
   SUBCASE("but not if both ends go back, or for jobs and alarms") {
     REQUIRE(cluster.import(bank_line("bob", 30)).status == 0);

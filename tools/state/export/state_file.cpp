@@ -18,8 +18,7 @@ std::string first_export_line(std::optional<wall_time> moment, bool is_live) {
                       {"format", export_version},
                       {"at", to_string(moment.value_or(now()))}};
   line[rounding_probe_field] = rounding_probe;
-  if (is_live)
-    line["live"] = true;
+  line["live"] = is_live;
   return json_line(line);
 }
 

@@ -10,6 +10,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include <paxtor/reports.hpp>
@@ -20,6 +21,9 @@ namespace paxtor::tools {
 
 /// What a file tells about one of its states.
 struct state_origin {
+  /// Begins the `moment` of a state that was saved while its export read the cluster key by key.
+  static constexpr std::string_view own_moment = "line ";
+
   /// Equal for states that a cluster had at the same time.
   std::string moment{};
   /// In that cluster. 0: unknown.

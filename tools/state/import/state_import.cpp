@@ -491,6 +491,8 @@ import_plan plan_import(state_source& cluster_state, state_spool& spool,
     const auto origin = spool.origin_of(wanted.state.kind, wanted.state.key).value();
     const bool is_edited = !digests.is_as_exported(wanted.id);
     preview.add(before, wanted.state, ends.replacement_for(origin, is_edited));
+    if (wanted.state.kind == state_kind::singleton)
+      preview.note_origin(wanted.state, origin);
     if (is_edited && (before != nullptr || origin.tool_rounds))
       warn_of_rounding(preview, before, wanted.state, origin.tool_rounds);
   };

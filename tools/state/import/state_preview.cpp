@@ -104,9 +104,17 @@ void change_preview::warn_of_rounding(const stored_state& state, const std::stri
   warn(state, "rounded", "a tool may have rounded " + number + ": " + rounding_advice);
 }
 
+void change_preview::note_origin(const stored_state& singleton, const state_origin& origin) {
+  ++singletons_;
+  has_mixed_moments_ = has_mixed_moments_ || origin.moment.starts_with(state_origin::own_moment);
+  const auto end = message_end_of(message_end::source::same_moment, singleton);
+  has_messages_ = has_messages_ || !end.answered.empty() || !end.waiting.empty();
+}
+
 std::string change_preview::objection(const std::string& advice_for_messages) const {
   std::vector<std::string> reasons;
-  if (breaks_exactly_once_)
+  // A message that came and went during the export has left no trace but half of its effect.
+  if (breaks_exactly_once_ || (singletons_ > 1 && has_mixed_moments_ && has_messages_))
     reasons.push_back("a durable message could take effect twice, or not at all: "
                       + advice_for_messages);
   if (has_rounded_number_)

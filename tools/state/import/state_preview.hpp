@@ -28,6 +28,8 @@ public:
   void add(const stored_state* before, const stored_state& after, const replacement& context);
   void warn(const stored_state& state, const char* risk, const std::string& text,
             const std::string& missing_key = {});
+  /// Call it for each singleton that is imported.
+  void note_origin(const stored_state& singleton, const state_origin& origin);
   void warn_of_rounding(const stored_state& state, const std::string& number);
 
   /// Why these changes need --force, and how to do without it. Empty: they do not need it.
@@ -48,6 +50,9 @@ private:
   bool replaces_singleton_ = false;
   bool breaks_exactly_once_ = false;
   bool has_rounded_number_ = false;
+  std::uint64_t singletons_ = 0;
+  bool has_mixed_moments_ = false;
+  bool has_messages_ = false;
   nlohmann::json warnings_ = nlohmann::json::array();
   std::map<std::string, std::size_t> warnings_by_risk_;
   std::uint64_t more_warnings_ = 0;

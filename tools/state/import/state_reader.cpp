@@ -159,9 +159,11 @@ void check_export_version(const json& first_line) {
 /// `first_line` is that of the state's export, or an empty object.
 state_origin origin_of_line(const json& first_line, const json& line, std::size_t line_number) {
   const auto began = text_in(first_line, "at");
-  const bool was_saved_later = first_line.contains("live") && text_in(line, "at") > began;
+  const bool was_saved_later =
+    first_line.value("live", json{}) == true && text_in(line, "at") > began;
   const auto version = line.value("version", json{});
-  return {was_saved_later ? "line " + std::to_string(line_number) : "at " + began,
+  return {was_saved_later ? std::string{state_origin::own_moment} + std::to_string(line_number)
+                          : "at " + began,
           version.is_number_unsigned() ? version.get<std::uint64_t>() : 0};
 }
 
