@@ -112,8 +112,6 @@ std::string find_guardian(const std::string& wanted, std::string& why) {
   if (found.empty() && can_run(installed))
     found = installed.string();
   if (found.empty())
-    found = find_program("paxtor"); // `paxtor guard` does the same, with more memory.
-  if (found.empty())
     why = std::string{"no "} + program_name + " next to this program, in PATH or in " + folder
           + ": install it, or set paxtor.guardian-program";
   return found;

@@ -15,7 +15,7 @@ namespace paxtor::actors {
 [[nodiscard]] std::string find_program(const std::string& name);
 
 /// The file to run: `wanted` if it is not empty, else paxtor-guardian beside this program, in PATH,
-/// or where it was to be installed, else paxtor. Empty with `why`.
+/// or where it was to be installed. Empty with `why`.
 [[nodiscard]] std::string find_guardian(const std::string& wanted, std::string& why);
 
 /// False with `why` if a guardian could not see this process end, or not outlive it.

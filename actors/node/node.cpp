@@ -193,7 +193,8 @@ std::unique_ptr<guardian_keeper> node::make_guardian() const {
   // The kernel kills the children of PID 1 at its end.
   if (!made && !alone && plan_.options.guardian_awaits.empty() && ::getpid() != 1)
     throw std::runtime_error{"no guardian, so a stopped holder or a dead one's children could run "
-                             "beside the next holder (paxtor.guardian=false accepts that): "
+                             "beside the next holder (to accept that, turn the option guardian "
+                             "off): "
                              + why};
   if (!made && !alone)
     log_.warn("no guardian: if this process crashes, its locks are freed only after the ttl "

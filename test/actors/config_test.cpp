@@ -286,6 +286,7 @@ TEST_CASE("join gives up in time, says who did not answer, and leaves nothing be
   o.voters = {"a=" + o.listen, "b=127.0.0.1:" + std::to_string(ports[1]),
               "c=127.0.0.1:" + std::to_string(ports[2])};
   o.join_timeout = 300ms;
+  o.guardian = false;
   const auto got = paxtor::join(sys, o);
   REQUIRE(!got);
   CHECK(paxtor::code_of(got.error()) == errc::timed_out);
