@@ -353,6 +353,20 @@ void warn_of_locks(client& node, const std::string& drained, milliseconds patien
              exit_ok);
 }
 
+drain_report ask_to_drain(client& node, const drain_args& args, milliseconds patience,
+                          bool is_first) try {
+  return ask_cluster<drain_report>(node, patience, [&](caf::event_based_actor* self) {
+    return admin{node.api()}.drain(self, args.node,
+                                   {.undo = args.undo, .deadline = patience, .retry = is_first});
+  });
+} catch (const failure& problem) {
+  if (is_first || problem.status != exit_usage)
+    throw;
+  throw failure{"node " + args.node
+                  + " has ended during its drain, so work may be lost: see paxtor members",
+                exit_failure};
+}
+
 int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
   const auto node = join_for_command(args.given, "drain");
   if (!args.undo)
@@ -364,10 +378,7 @@ int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
   for (bool first = true;; first = false) {
     const auto left =
       std::max(std::chrono::ceil<milliseconds>(deadline - clock::now()), milliseconds{1000});
-    auto found = ask_cluster<drain_report>(*node, left, [&](caf::event_based_actor* self) {
-      return admin{node->api()}.drain(self, args.node,
-                                      {.undo = args.undo, .deadline = left, .retry = first});
-    });
+    auto found = ask_to_drain(*node, args, left, first);
     // The moves that are under way come to rest first, so that the list is complete.
     if (found.failed > 0 && (found.moving == 0 || clock::now() >= deadline))
       return fail_with(args, found, describe_failures(found), exit_failure);

@@ -202,6 +202,18 @@ TEST_CASE("supervision: a drain that waits says for what, and names the option")
   CHECK_FALSE(contains(drained.err, "move_timeout"));
 }
 
+TEST_CASE("supervision: a drain fails if its node dies meanwhile") {
+  service cluster;
+  cluster.add_host("risky-1");
+  cluster.start_singletons(1, "long-poller");
+  cluster.add_host("risky-2");
+  const auto drain = cluster.start("drain", {"risky-1"});
+  REQUIRE(eventually(in_time, [&] { return cluster.singleton("n0")["state"] == "moving"; }));
+  cluster.hosts.at("risky-1")->signal(SIGKILL);
+  CHECK(drain->wait(in_time) == 1);
+  CHECK(contains(drain->read_errors(in_time), "has ended during its drain"));
+}
+
 TEST_CASE("supervision: why and top show a slow start after its instance has ended") {
   service cluster;
   cluster.add_host("risky-1");
