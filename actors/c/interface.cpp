@@ -187,7 +187,9 @@ paxtor_handle request_lock(handle_table& table, paxtor_handle node, const char* 
   }
   const auto outer = items_of(given.outer_callers, SIZE_MAX);
   const auto others = items_of(given.blocked_callers, SIZE_MAX);
-  std::vector<std::uint64_t> callers{given.caller};
+  std::vector<std::uint64_t> callers;
+  if (std::ranges::find(others, given.caller) == others.end())
+    callers.push_back(given.caller);
   callers.insert(callers.end(), outer.begin(), outer.end());
   const auto lenders = is_reentrant ? callers.size() : 0;
   callers.insert(callers.end(), others.begin(), others.end());

@@ -44,6 +44,9 @@ TEST_CASE("c: a reentrant caller gets its key again, which is free after the las
   auto task = reentrant(5);
   task.blocked_callers = this_thread.data();
   CHECK(attempt(member, "k", patience_ms, task) == PAXTOR_DEADLOCK);
+  auto own = task;
+  own.caller = paxtor_thread_caller();
+  CHECK(attempt(member, "k", patience_ms, own) == PAXTOR_DEADLOCK);
   task.outer_callers = std::exchange(task.blocked_callers, nullptr);
   CHECK(attempt(member, "k", patience_ms, task) == PAXTOR_OK);
   CHECK(paxtor_release(outer) == PAXTOR_OK);

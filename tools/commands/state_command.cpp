@@ -479,8 +479,8 @@ void read_import_file(const std::string& file, state_spool& spool, digest_checke
 
 /// A dry run goes on, because its differences and warnings show what to correct.
 void refuse_risky_import(const change_preview& preview, bool is_dry_run) {
-  const auto objection = preview.objection(
-    "import its sender and its receiver from an export of one point in time");
+  const auto objection =
+    preview.objection("import its sender and its receiver from an export of one point in time");
   if (objection.empty())
     return;
   if (!is_dry_run)

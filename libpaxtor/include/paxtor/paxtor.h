@@ -93,7 +93,8 @@ typedef struct paxtor_lock_options {
   /** Up to 63 further keys, ended by NULL. The request gets all keys at once, or none. */
   const char* const* more_keys;
   /** For runtimes with tasks; each list is NULL, or ends with 0. The locks of the outer callers
-   * count as those of `caller`. So do those of the blocked ones, but they are never reentered. */
+   * count as those of `caller`. So do those of the blocked ones, but they are never reentered.
+   * `caller` may be a blocked one itself. */
   const uint64_t* outer_callers;
   const uint64_t* blocked_callers;
 } paxtor_lock_options;

@@ -14,7 +14,8 @@ from types import FrameType
 from typing import TYPE_CHECKING, Any
 
 from . import _statements
-from ._statements import GENERATOR_FLAGS, frames_from, runs_a_job
+from ._bytecode import runs_a_job
+from ._statements import GENERATOR_FLAGS, Ender, frames_from
 
 if TYPE_CHECKING:
     from asyncio import Task
@@ -28,33 +29,25 @@ class Scope:
     A block that no `with` statement will end has a scope without a frame.
     """
 
-    __slots__ = ("__weakref__", "consumer", "exit_stacks", "frame", "number", "task")
+    __slots__ = ("__weakref__", "consumer", "ender", "frame", "number", "siblings", "task")
 
-    def __init__(self, frame: FrameType | None, task: Task[object] | None) -> None:
-        self.frame, self.task, self.number = frame, task, next(_numbers)
+    def __init__(self, frame: FrameType | None, ender: Ender | None, task: Task[object] | None) -> None:
+        self.frame, self.ender, self.task, self.number = frame, ender, task, next(_numbers)
         self.consumer: FrameType | None = None
-        """Of a generator: the function that took its items when the block began. Without a frame: the job's first."""
-        self.exit_stacks: list[tuple[object, object]] = []
-        """Each with the callbacks that it had when a block began."""
+        """The function that took a generator's items when the block began, or else the first of its job."""
+        self.siblings: weakref.WeakSet[Scope] | None = None
+        """Keeps a generator's entry in `_of_generators` alive."""
 
-    def add_exit_stack(self, exit_stack: object) -> None:
-        self.exit_stacks = [known for known in self.exit_stacks if known[1] and known[0] is not exit_stack]
-        self.exit_stacks.append((exit_stack, _callbacks_of(exit_stack)))
-
-    def is_passed_on(self) -> bool:
-        """`pop_all` has taken an open block from its statement."""
-        return any(callbacks and callbacks is not _callbacks_of(owner) for owner, callbacks in self.exit_stacks)
-
-
-def _callbacks_of(exit_stack: object) -> object:
-    return getattr(exit_stack, "_exit_callbacks", None)
+    def encloses(self, running: set[FrameType]) -> bool:
+        return (self.frame is not None and self.frame in running
+                and (self.ender is None or self.ender.has_block(self.frame, running)))
 
 
 # The loop of a pool's thread stays on the stack when it has entered a `contextmanager` for a request. But such
 # pools give each request a context of its own.
 _scopes: contextvars.ContextVar[tuple[weakref.ref[Scope], ...]] = contextvars.ContextVar("paxtor", default=())
 # Each step of a generator may run in another task and context.
-_of_generators: weakref.WeakValueDictionary[FrameType, Scope] = weakref.WeakValueDictionary()
+_of_generators: weakref.WeakValueDictionary[FrameType, weakref.WeakSet[Scope]] = weakref.WeakValueDictionary()
 
 
 def _within(task: Task[object] | None, stack: list[FrameType]) -> list[FrameType]:
@@ -68,13 +61,12 @@ def _job_of(stack: list[FrameType]) -> list[FrameType]:
 
 def _related(frame: FrameType, task: Task[object] | None, known: list[Scope]) -> tuple[list[Scope], list[Scope]]:
     stack = list(frames_from(frame))
-    in_task = _within(task, stack)
-    outer = [scope for above in in_task
-             if (scope := _of_generators.get(above)) and not scope.is_passed_on()] if _of_generators else []
-    blocked = []
     running, in_job = set(stack), None
+    outer = [scope for above in (_within(task, stack) if _of_generators else ())
+             for scope in _of_generators.get(above, ()) if scope.encloses(running)]
+    blocked = []
     for scope in reversed(known):
-        if scope.frame not in running or scope.is_passed_on():
+        if not scope.encloses(running):
             # Its generator has yielded, or its function has returned. If the code that is to end it runs here, it
             # cannot end while we wait. It lends nothing, because that code may have passed it on to another thread.
             in_job = in_job or set(_job_of(stack))
@@ -98,22 +90,27 @@ def enter(caller: FrameType, task: Task[object] | None, is_statement: bool) -> t
     `caller` has called `__enter__`, in a `with` statement or by name.
     """
     frame: FrameType | None = caller
-    exit_stack = None
+    ender = None
     if not is_statement or _statements.enters_for_caller(caller):
-        frame, exit_stack = _statements.find(_within(task, list(frames_from(caller))), is_statement)
+        frame, ender = _statements.find(_within(task, list(frames_from(caller))), is_statement)
     known = [scope for reference in _scopes.get() if (scope := reference()) is not None]
     outer, blocked = _related(caller, task, known) if known or _of_generators else ([], [])
-    own = next((scope for scope in outer if scope.frame is frame), None) if outer else None
-    if own is None:
-        own = Scope(frame, task)
-        if frame is None:
-            own.consumer = next(reversed(_job_of(list(frames_from(caller)))), None)
-        elif frame.f_code.co_flags & GENERATOR_FLAGS:
-            _of_generators[frame] = own
-            consumer = next((above for above in frames_from(frame)
-                             if not above.f_code.co_flags & GENERATOR_FLAGS), None)
-            own.consumer = None if consumer is None or runs_a_job(consumer) else consumer
-        _scopes.set(tuple([weakref.ref(scope) for scope in (*known, own)]))
-    if exit_stack is not None:
-        own.add_exit_stack(exit_stack)
+    for scope in outer:
+        if scope.frame is frame and (ender.is_like(scope.ender) if ender else scope.ender is None):
+            return scope, outer, blocked
+    own = Scope(frame, ender, task)
+    is_generator = frame is not None and frame.f_code.co_flags & GENERATOR_FLAGS
+    if frame is not None and is_generator:
+        own.siblings = _of_generators.setdefault(frame, weakref.WeakSet())
+        own.siblings.add(own)
+    if frame is None or is_generator and _statements.enters_for_caller(frame):
+        own.consumer = next(reversed(_job_of(list(frames_from(frame or caller)))), None)
+    elif is_generator:
+        consumer = next((above for above in frames_from(frame) if not above.f_code.co_flags & GENERATOR_FLAGS), None)
+        own.consumer = None if consumer is None or runs_a_job(consumer) else consumer
+    if frame is None:  # Such blocks share a scope too, or many of them would take quadratic time.
+        for scope in blocked:
+            if (scope.frame, scope.consumer, scope.task) == (None, own.consumer, task):
+                return scope, outer, blocked
+    _scopes.set(tuple([weakref.ref(scope) for scope in (*known, own)]))
     return own, outer, blocked

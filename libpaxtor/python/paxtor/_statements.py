@@ -3,18 +3,40 @@
 from __future__ import annotations
 
 import contextlib
-import functools
 import itertools
-import opcode
 from collections.abc import Iterator, Set
-from types import CodeType, FrameType, MemberDescriptorType
+from types import FrameType, MemberDescriptorType
+from typing import NamedTuple
+
+from ._bytecode import Statement, statements_of
 
 GENERATOR_FLAGS = 0x20 | 0x200  # CO_GENERATOR and CO_ASYNC_GENERATOR. The module inspect takes long to import.
 _ENTERS = frozenset(("__enter__", "__aenter__"))
 _FILLS_STACK = frozenset(("enter_context", "enter_async_context"))
-_BEGINS_WITH = frozenset(("SETUP_WITH", "BEFORE_WITH", "BEFORE_ASYNC_WITH", "LOAD_SPECIAL"))
-_CALL_WITH_STAR = opcode.opmap["CALL_FUNCTION_EX"]
-_ENDS_WITH = opcode.opmap["WITH_EXCEPT_START"]
+
+
+class Ender(NamedTuple):
+    """The statement that is to end a block, and what lies between them."""
+
+    statement: Statement
+    entering: FrameType | None
+    """The `__enter__` that the statement has called."""
+    exit_stacks: tuple[tuple[object, object], ...]
+    """Each with the callbacks that it had then."""
+
+    def is_like(self, other: Ender | None) -> bool:
+        """Its ExitStacks must be the same objects, whatever `==` says of them."""
+        return (other is not None and (self.statement, self.entering) == (other.statement, other.entering)
+                and [id(owner) for owner, _ in self.exit_stacks] == [id(owner) for owner, _ in other.exit_stacks])
+
+    def has_block(self, frame: FrameType, running: Set[FrameType]) -> bool:
+        """False if the statement has ended without it, or `pop_all` has taken it away."""
+        return ((self.entering in running or self.statement.is_running(frame))
+                and all(callbacks is _callbacks_of(owner) for owner, callbacks in self.exit_stacks))
+
+
+def _callbacks_of(exit_stack: object) -> object:
+    return getattr(exit_stack, "_exit_callbacks", None)
 
 
 def frames_from(frame: FrameType | None) -> Iterator[FrameType]:
@@ -22,32 +44,6 @@ def frames_from(frame: FrameType | None) -> Iterator[FrameType]:
     while frame is not None:
         yield frame
         frame = frame.f_back
-
-
-def runs_a_job(frame: FrameType) -> bool:
-    """A pool or an event loop calls each job as `function(*arguments)`. Its jobs have nothing to do with each other."""
-    return frame.f_code.co_code[frame.f_lasti] == _CALL_WITH_STAR
-
-
-def _has_with(code: CodeType) -> bool:
-    return _ENDS_WITH in code.co_code[::2]
-
-
-@functools.lru_cache(maxsize=1024)
-def _with_names(code: CodeType) -> frozenset[str]:
-    """The last name of each `with` statement's subject and target: b and d for `with a.b as c.d`."""
-    import dis
-
-    steps = [step for step in dis.get_instructions(code) if step.opname not in ("COPY", "EXTENDED_ARG")]
-    found = []
-    for index, step in enumerate(steps):
-        if step.opname in _BEGINS_WITH and step.argrepr not in _ENTERS:
-            # One instruction may do the work of two, and then has two names.
-            subject = steps[index - 1].argval
-            found.append(subject[-1] if isinstance(subject, tuple) else subject)
-            target = next(later for later in steps[index:] if later.opname.startswith(("STORE_", "POP_TOP"))).argval
-            found.append(target[0] if isinstance(target, tuple) else target)
-    return frozenset(name for name in found if isinstance(name, str))
 
 
 def _attributes(value: object, names: Set[str]) -> list[object]:
@@ -64,13 +60,11 @@ def _attributes(value: object, names: Set[str]) -> list[object]:
     return found
 
 
-def _managers_of(frame: FrameType) -> Iterator[object]:
-    """What the function's `with` statements name, in variables or in attributes."""
-    if not _has_with(frame.f_code) or not (last_names := _with_names(frame.f_code)):
-        return
+def _managers_of(statement: Statement, frame: FrameType) -> Iterator[object]:
+    """What has one of the statement's names, as a variable or as an attribute."""
     variables, names = frame.f_locals, set(frame.f_code.co_names)
-    yield from (variables.get(name, frame.f_globals.get(name)) for name in last_names)
-    if attribute_names := last_names & names:
+    yield from (variables.get(name, frame.f_globals.get(name)) for name in statement.names)
+    if attribute_names := statement.names & names:
         owners = [*variables.values(), *map(frame.f_globals.get, names)]
         seen = set()
         for owner in owners:
@@ -78,6 +72,15 @@ def _managers_of(frame: FrameType) -> Iterator[object]:
                 seen.add(id(owner))
                 yield from _attributes(owner, attribute_names)
                 owners += _attributes(owner, names)
+
+
+def _statement_of_stack(exit_stack: object, frames: list[FrameType]) -> tuple[Statement | None, list[FrameType]]:
+    """Also returns the frames from the one that runs it. Without a statement, it returns all."""
+    for index, frame in enumerate(frames):
+        for statement in statements_of(frame.f_code):
+            if statement.is_running(frame) and any(found is exit_stack for found in _managers_of(statement, frame)):
+                return statement, frames[index:]
+    return None, frames
 
 
 def enters_for_caller(frame: FrameType) -> bool:
@@ -91,27 +94,28 @@ def _may_be_helper(frame: FrameType) -> bool:
     return not frame.f_code.co_flags & GENERATOR_FLAGS or enters_for_caller(frame)
 
 
-def find(frames: list[FrameType], is_statement: bool) -> tuple[FrameType | None, object]:
-    """Returns the function with that statement, and the ExitStack if its statement is one of an ExitStack.
+def find(frames: list[FrameType], is_statement: bool) -> tuple[FrameType | None, Ender | None]:
+    """Returns the function with that statement. There is no Ender if the statement is the lock's own.
 
     `frames` begins with the caller of `Lock.__enter__`. `is_statement`: that has called it by a `with` statement.
     """
-    found: tuple[FrameType | None, object] = (frames[0] if is_statement else None, None)
-    while frames and (not is_statement or enters_for_caller(frames[0])):
+    found: tuple[FrameType | None, Ender | None] = (frames[0] if is_statement else None, None)
+    exit_stacks: list[tuple[object, object]] = []
+    while not is_statement or enters_for_caller(frames[0]):
+        if is_statement and frames[0].f_code.co_name in _ENTERS:
+            exit_stacks.clear()  # An `__enter__` keeps its blocks for `__exit__` by `pop_all`.
         helpers = enumerate(itertools.takewhile(_may_be_helper, frames))
         index = next((at for at, above in helpers if above.f_code.co_name in _ENTERS | _FILLS_STACK), len(frames))
         if index + 1 >= len(frames):
             break
-        entering, frames = frames[index], frames[index + 1:]
-        exit_stack = None
-        if entering.f_code.co_name in _FILLS_STACK:
-            exit_stack = entering.f_locals.get("self", entering)
-            user = next((at for at, above in enumerate(frames)
-                         if any(manager is exit_stack for manager in _managers_of(above))), None)
-            is_statement, frames = user is not None, frames[user:]
+        called, frames = frames[index], frames[index + 1:]
+        if entering := called if called.f_code.co_name in _ENTERS else None:
+            statement = next((one for one in statements_of(frames[0].f_code) if one.is_entering(frames[0])), None)
         else:
-            code = frames[0].f_code
-            is_statement = _has_with(code) and _ENTERS.isdisjoint(code.co_names) and not runs_a_job(frames[0])
-        if is_statement:
-            found = frames[0], exit_stack
+            exit_stack = called.f_locals.get("self", called)
+            exit_stacks.append((exit_stack, _callbacks_of(exit_stack)))
+            statement, frames = _statement_of_stack(exit_stack, frames)
+        is_statement = statement is not None
+        if statement is not None:
+            found = frames[0], Ender(statement, entering, tuple(exit_stacks))
     return found

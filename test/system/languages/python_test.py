@@ -760,6 +760,247 @@ class Locks(WithVoter):
         self.assert_free(cluster, "k")
 
 
+class Nesting(WithVoter):
+    def test_a_worker_with_a_statement_of_its_own_lends_no_lock_to_its_next_job(self):
+        lock = self.join().lock("k", timeout=0.05)
+        first, second = (contextlib.contextmanager(block)(lock) for _ in range(2))
+
+        def work(*jobs):
+            for job, arguments in jobs:
+                with contextlib.nullcontext():
+                    job(*arguments)
+
+        self.assertRaises((paxtor.TimedOut, paxtor.Deadlock), work, (first.__enter__, ()), (second.__enter__, ()))
+        first.__exit__(None, None, None)
+
+    def test_a_wrapper_that_is_entered_by_name_lends_no_lock(self):
+        lock = self.join().lock("k", timeout=30)
+        wrapper = contextlib.contextmanager(block)(lock)
+        wrapper.__enter__()
+        with self.assertRaises(paxtor.Deadlock), lock:
+            pass
+        wrapper.__exit__(None, None, None)
+
+    def test_a_function_without_a_statement_gets_no_lock_of_a_wrapper(self):
+        lock = self.join().lock("k", timeout=30)
+        wrapper = contextlib.contextmanager(block)(lock)
+        begin = wrapper.__enter__
+
+        def handle():
+            begin()
+            next(block(lock))
+
+        self.assertRaises(paxtor.Deadlock, handle)
+        wrapper.__exit__(None, None, None)
+
+    def test_the_statement_of_another_exit_stack_lends_no_lock(self):
+        lock = self.join().lock("k", timeout=30)
+        passed_on = contextlib.ExitStack()
+        with contextlib.ExitStack() as stack:
+            passed_on.enter_context(lock)
+            self.assertRaises(paxtor.Deadlock, stack.enter_context, contextlib.contextmanager(block)(lock))
+        passed_on.close()
+
+    def test_a_generator_that_an_enter_has_started_lends_no_lock(self):
+        lock = self.join().lock("k", timeout=30)
+
+        def rows():
+            lock.__enter__()
+            yield
+            lock.__exit__(None, None, None)
+
+        @contextlib.contextmanager
+        def started(stream):
+            next(stream)
+            yield stream
+
+        with started(rows()) as stream:
+            self.assertRaises(paxtor.Deadlock, next, block(lock))
+            list(stream)
+
+    def test_an_exit_stack_may_be_a_global(self):
+        names = {"stack": contextlib.ExitStack(), "lock": self.join().lock("k", timeout=30)}
+        exec(textwrap.dedent("""
+            def run():
+                with stack:
+                    outer = stack.enter_context(lock)
+                    with lock as inner:
+                        return inner.token == outer.token"""), names)
+        self.assertTrue(names["run"]())
+
+    def test_an_exit_stack_may_be_made_before_its_statement(self):
+        lock = self.join().lock("k", timeout=30)
+        stack = contextlib.ExitStack()
+        with stack:
+            outer = stack.enter_context(lock)
+            with lock as inner:
+                self.assertEqual(inner.token, outer.token)
+
+    def test_a_generator_does_not_reenter_a_block_that_it_has_passed_on(self):
+        lock = self.join().lock("k", timeout=30)
+
+        def rows():
+            with contextlib.ExitStack() as stack:
+                stack.enter_context(lock)
+                with contextlib.closing(stack.pop_all()):
+                    self.assertRaises(paxtor.Deadlock, next, block(lock))
+            yield
+
+        list(rows())
+
+    def test_a_block_is_reentrant_when_the_one_passed_on_has_ended(self):
+        cluster = self.join()
+        lock = cluster.lock("k", timeout=30)
+        with lock as outer, contextlib.ExitStack() as stack:
+            stack.enter_context(cluster.lock("other"))
+            stack.pop_all().close()
+            with lock as inner:
+                self.assertEqual(inner.token, outer.token)
+
+    def test_a_second_exit_stack_does_not_hide_that_the_first_is_passed_on(self):
+        cluster = self.join()
+        lock = cluster.lock("k", timeout=30)
+        with contextlib.ExitStack() as first, contextlib.ExitStack() as second:
+            first.enter_context(lock)
+            second.enter_context(cluster.lock("other"))
+            with contextlib.closing(first.pop_all()):
+                self.assertRaises(paxtor.Deadlock, next, block(lock))
+
+    def test_a_generator_lends_no_lock_to_the_tasks_of_its_loop(self):
+        lock = self.join().lock("k", timeout=30)
+
+        async def main():
+            async with lock:
+                pass
+
+        def rows():
+            with lock:
+                self.assertRaises(paxtor.Deadlock, asyncio.run, main())
+                yield
+
+        list(rows())
+
+    def test_the_exit_stack_around_a_loop_lends_no_lock_to_a_task(self):
+        lock = self.join().lock("k", timeout=30)
+
+        async def main():
+            stack.enter_context(lock)
+            with self.assertRaises(paxtor.Deadlock):
+                async with lock:
+                    pass
+
+        with contextlib.ExitStack() as stack:
+            asyncio.run(main())
+
+    def test_a_dropped_lock_is_watched_no_longer(self):
+        before = set(paxtor._locks._watched)
+        with self.assertWarnsRegex(RuntimeWarning, "stays held"):
+            self.join().lock("k", strict=True).acquire()
+            gc.collect()
+        self.assertLessEqual(set(paxtor._locks._watched), before)
+
+    def test_a_child_of_fork_drops_a_lock_without_a_warning(self):
+        with script("""
+            import gc, warnings
+            held = paxtor.join().lock("k").acquire()
+            if not os.fork():
+                with warnings.catch_warnings(record=True) as warned:
+                    del held
+                    gc.collect()
+                print(len(warned))
+                os._exit(0)
+            os.wait()
+            held.release()""") as child:
+            self.assertEqual(child.line(), "0")
+            self.assertEqual(child.wait(PATIENCE), 0)
+
+    def test_a_lock_does_not_keep_the_threads_that_have_released_it(self):
+        lock = self.join().lock("k", timeout=30)
+        with ThreadPoolExecutor(1) as pool:
+            pool.submit(lambda: lock.acquire().release()).result()
+        self.assertEqual(lock._acquired, {})
+
+    def test_a_block_that_a_wrapper_has_passed_on_lends_no_lock(self):
+        lock = self.join().lock("k", timeout=30)
+        passed_on = []
+
+        @contextlib.contextmanager
+        def resources():
+            with contextlib.ExitStack() as stack:
+                stack.enter_context(lock)
+                yield stack
+
+        class Resources(contextlib.ExitStack):
+            def __enter__(self):
+                self.enter_context(lock)
+                return self
+
+        class Starter(contextlib.nullcontext):
+            def __enter__(self):
+                with contextlib.ExitStack() as stack:
+                    stack.enter_context(lock)
+                    passed_on.append(stack.pop_all())
+
+        for make in (resources, Resources):
+            with make() as stack, contextlib.closing(stack.pop_all()):
+                self.assertRaises(paxtor.Deadlock, next, block(lock))
+        with self.assertRaises(paxtor.Deadlock):
+            for _ in range(2):
+                with Starter():
+                    pass
+        self.assertRaises(paxtor.Deadlock, next, block(lock))
+        passed_on.pop().close()
+        stack = contextlib.ExitStack()  # The name is that of a statement which has ended.
+        for make in (lambda: lock, lambda: contextlib.contextmanager(block)(lock)):
+            stack.enter_context(make())
+            self.assertRaises(paxtor.Deadlock, lambda: next(block(lock)))
+            stack.close()
+
+    def test_blocks_without_a_statement_share_a_scope_but_no_lock(self):
+        cluster = self.join()
+        stack = contextlib.ExitStack()
+        with cluster.lock("outer") as outer:
+            held = [stack.enter_context(cluster.lock(key, timeout=30)) for key in ("a", "b", "outer")]
+            self.assertEqual((len({one._scope for one in held}), held[-1].token), (1, outer.token))
+            for key in ("a", "b", "outer"):
+                with self.assertRaises(paxtor.Deadlock):
+                    stack.enter_context(cluster.lock(key, timeout=30))
+            stack.close()
+
+    def test_a_wrapper_lends_its_lock_from_its_enter_to_its_exit(self):
+        cluster = self.join()
+        tokens = []
+
+        def note():
+            with cluster.lock("k", timeout=0) as held:
+                tokens.append(held.token)
+
+        @contextlib.contextmanager
+        def wrapper():
+            with cluster.lock("k"):
+                note()
+                try:
+                    yield
+                finally:
+                    note()
+
+        for fails in (False, True):
+            tokens.clear()
+            with (contextlib.suppress(KeyError),
+                  wrapper(),
+                  contextlib.ExitStack() as stack):
+                stack.enter_context(cluster.lock("other"))
+                stack.callback(note)
+                with stack.pop_all():
+                    try:
+                        raise ValueError
+                    except ValueError:
+                        note()
+                if fails:
+                    raise KeyError
+            self.assertEqual(tokens, tokens[:1] * 4)
+
+
 class Processes(WithVoter):
     def test_ctrl_c_ends_a_wait_and_withdraws_it(self):
         cluster = self.join()
