@@ -410,14 +410,15 @@ TEST_CASE_FIXTURE(followed_cluster, "commands: one that a signal ends closes its
   // The reader has ended before the command begins.
   const words closed_pipe{"bash", "-c", R"(exec > >(:); wait $!; exec "$@")", "bash"};
   for (const auto& args : {nodes.args("status", {}), nodes.args("members", {"--json"}),
-                           state_args({"list"}), state_args({"export"})}) {
+                           state_args({"list"}), state_args({"export", "--skip-damaged"})}) {
     const auto command = nodes.mark.start_under(closed_pipe, args);
     CHECK(command->wait(in_time) == 128 + SIGPIPE);
     CHECK(command->read_errors(in_time) == "");
     check_no_session_is_left();
   }
   for (const int number : {SIGINT, SIGTERM, SIGHUP}) {
-    const auto command = start({"export"}); // It waits at the full pipe.
+    // It waits at the full pipe. Without the flag, it would have left the cluster by then.
+    const auto command = start({"export", "--skip-damaged"});
     REQUIRE(command->read_line(in_time));
     command->signal(number);
     CHECK(command->wait(in_time) == 128 + number);
