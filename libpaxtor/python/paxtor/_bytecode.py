@@ -8,7 +8,6 @@ from types import CodeType, FrameType
 from typing import NamedTuple
 
 _BEGINS_WITH = frozenset(("SETUP_WITH", "BEFORE_WITH", "BEFORE_ASYNC_WITH", "LOAD_SPECIAL"))
-_CALL_WITH_STAR = opcode.opmap["CALL_FUNCTION_EX"]
 _ENDS_WITH = opcode.opmap["WITH_EXCEPT_START"]
 
 
@@ -31,9 +30,21 @@ class Statement(NamedTuple):
                                         or _handlers_at(code, self.body)[0] in _handlers_at(code, offset))
 
 
+def _instruction_of(frame: FrameType) -> str:
+    code, offset = frame.f_code.co_code, frame.f_lasti
+    while opcode.opname[code[offset]] == "CACHE":  # A caller may point into the space behind its instruction.
+        offset -= 2
+    return opcode.opname[code[offset]]
+
+
 def runs_a_job(frame: FrameType) -> bool:
     """A pool or an event loop calls each job as `function(*arguments)`. Its jobs have nothing to do with each other."""
-    return frame.f_code.co_code[frame.f_lasti] == _CALL_WITH_STAR
+    return _instruction_of(frame) == "CALL_FUNCTION_EX"
+
+
+def delegates(generator: FrameType) -> bool:
+    """It is in a `yield from`."""
+    return _instruction_of(generator) in ("SEND", "YIELD_FROM")
 
 
 @functools.lru_cache(maxsize=1024)

@@ -967,6 +967,46 @@ class Nesting(WithVoter):
                     stack.enter_context(cluster.lock(key, timeout=30))
             stack.close()
 
+    def test_a_statement_lends_its_lock_through_stacks_generators_and_decorators(self):
+        cluster = self.join()
+
+        def lock():
+            return cluster.lock("k", timeout=30)
+
+        def is_lent(outer):
+            with lock() as inner:
+                return inner.token == outer.token
+
+        @contextlib.contextmanager
+        def delegating():
+            yield from block(lock())
+
+        def logged(function):
+            return lambda *arguments: function(*arguments)
+
+        class Decorated(contextlib.ExitStack):
+            @logged
+            def __enter__(self):
+                return self.enter_context(lock())
+
+        for make in (delegating, Decorated):
+            with make() as held:
+                self.assertTrue(is_lent(held))
+        with contextlib.ExitStack() as stack:
+            held = stack.enter_context(lock())
+            kept = stack.pop_all()
+        self.assertRaises(paxtor.Deadlock, is_lent, held)
+        with kept:
+            self.assertTrue(is_lent(held))
+        for passes_on_inner in (False, True):
+            with contextlib.ExitStack() as outer:
+                inner = outer.enter_context(contextlib.ExitStack())
+                held = inner.enter_context(lock())
+                self.assertTrue(is_lent(held))
+                passed_on = (inner if passes_on_inner else outer).pop_all()
+                self.assertRaises(paxtor.Deadlock, is_lent, held)
+                passed_on.close()
+
     def test_a_wrapper_lends_its_lock_from_its_enter_to_its_exit(self):
         cluster = self.join()
         tokens = []
