@@ -147,7 +147,7 @@ class Held(OfThisProcess):
     def release_async(self) -> Coroutine[Any, Any, None]:
         """The same for asyncio. The release begins with the call, so cancelling does not stop it."""
         queue = _waiting.loop_queue() if _waiting.running_loop() else None
-        status = _c.library().start_release(self._handle, queue.handle) if queue else self._release()
+        status = queue.start_release(self._handle) if queue else self._release()
         self._forget()
         if status > _c.PENDING and status != _c.FORKED:
             checked(status)
@@ -157,9 +157,9 @@ class Held(OfThisProcess):
         """May be repeated."""
         status: int
         if self._is_of_task and (loop := _waiting.running_loop()):
-            status = _c.library().start_release(self._handle, _waiting.loop_queue(loop).handle)
+            status = _waiting.loop_queue(loop).start_release(self._handle)
         elif greenlets := _waiting.greenlet_queue():
-            status = _c.library().start_release(self._handle, greenlets.handle)
+            status = greenlets.start_release(self._handle)
             self._finish_in(greenlets, status)
         else:
             status = _c.library().release(self._handle)
@@ -168,7 +168,7 @@ class Held(OfThisProcess):
 
     async def _release_async(self) -> None:
         queue = _waiting.loop_queue()
-        await self._finish_async(queue, _c.library().start_release(self._handle, queue.handle))
+        await self._finish_async(queue, queue.start_release(self._handle))
 
     def _finish_in(self, queue: _waiting.GreenletQueue | None, status: int) -> None:
         self._forget()
@@ -236,6 +236,8 @@ class _BlockEnd:
                 del lock._prepared[frame]
                 ended = entered[0] if entered else held
             lock._close_block(ended)
+            if queue:
+                queue.on_release(ended._handle.value, status)
             if isinstance(queue, _waiting.LoopQueue):
                 if status == _c.INVALID:  # The queue may have gone with its closed loop.
                     _c.library().start_release(ended._handle, 0)

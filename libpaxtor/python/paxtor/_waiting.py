@@ -59,6 +59,19 @@ class _Queue:
         self.descriptor = open_descriptor(self.handle)
         resources.callback(os.close, self.descriptor)
 
+    def start_release(self, handle: ctypes.c_uint64) -> int:
+        status: int = _c.library().start_release(handle, self.handle)
+        self.on_release(handle.value, status)
+        return status
+
+    def on_release(self, number: int, status: int) -> None:
+        """The library tells this queue only of a pending release. Those who wait for the loss must hear of all."""
+        if status == _c.OK:
+            self._resume(self._waiters.pop(number, []))
+
+    def _resume(self, waiters: list[Any]) -> None:
+        raise NotImplementedError
+
     def _take_waiters(self) -> list[Any]:
         checked(_c.library().read_queue(self.handle, self._numbers, _READ_AT_ONCE, self._count))
         return [waiter for number in self._numbers[:self._count.value] for waiter in self._waiters.pop(number, ())]
@@ -102,7 +115,10 @@ class LoopQueue(_Queue):
             await self.posted(handle.value)
 
     def _wake(self) -> None:
-        for future in self._take_waiters():
+        self._resume(self._take_waiters())
+
+    def _resume(self, waiters: list[Any]) -> None:
+        for future in waiters if not self.loop.is_closed() else ():
             if not future.done():
                 future.set_result(None)
 
@@ -126,8 +142,11 @@ class GreenletQueue(_Queue):
         with selectors.DefaultSelector() as selector:
             selector.register(self.descriptor, selectors.EVENT_READ)
             while selector.select() is not None and os.getpid() == process:
-                for event in self._take_waiters():
-                    event.set()
+                self._resume(self._take_waiters())
+
+    def _resume(self, waiters: list[Any]) -> None:
+        for event in waiters:
+            event.set()
 
 
 # By the id of the loop, which its queue keeps alive.

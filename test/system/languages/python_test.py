@@ -967,6 +967,30 @@ class Nesting(WithVoter):
                     stack.enter_context(cluster.lock(key, timeout=30))
             stack.close()
 
+    def test_a_release_that_needs_no_answer_ends_the_wait_for_a_loss(self):
+        cluster = self.join()
+
+        async def watch(held):
+            lost = asyncio.create_task(held.lost())
+            await asyncio.sleep(0)
+            return lost
+
+        async def main():
+            async with cluster.lock("k"):
+                async with cluster.lock("k") as held:
+                    waits = [await watch(held)]
+                async with contextlib.AsyncExitStack() as stack:
+                    waits.append(await watch(await stack.enter_async_context(cluster.lock("k"))))
+                async with cluster.lock("k") as held:
+                    waits.append(await watch(held))
+                    held.release()
+                async with cluster.lock("k") as held:
+                    waits.append(await watch(held))
+                    await held.release_async()
+            await asyncio.wait_for(asyncio.gather(*waits), PATIENCE)
+
+        asyncio.run(main())
+
     def test_a_statement_lends_its_lock_through_stacks_generators_and_decorators(self):
         cluster = self.join()
 
