@@ -15,6 +15,7 @@
 #include "actors/node/late_overflow.hpp"
 #include "libpaxtor/registry/commands.hpp"
 #include "libpaxtor/session/singleton/host_output.hpp"
+#include "tools/cli/batch.hpp"
 #include "tools/cli/exit_status.hpp"
 #include "tools/cli/progress.hpp"
 #include "tools/cli/query.hpp"
@@ -163,12 +164,41 @@ struct drain_history {
       one.kind == event_kind::singleton_ended && has_moved && !is_orderly_end(one);
     const bool has_died = one.kind == event_kind::node_ended && heirs.contains(one.who.node)
                           && one.reason == end_reason::process_died;
-    if (!failed_start.empty()
-        || !(has_failed || has_died || one.kind == event_kind::singleton_start_failed))
-      return;
-    failed_start = "node " + printable(one.who.node)
-                   + (has_died ? " has died" : " could not start " + printable(bare(one.key)))
-                   + " during the drain, so its build may be bad: " + printable(one.detail);
+    if (has_failed || has_died || one.kind == event_kind::singleton_start_failed)
+      note_failure(one.who.node,
+                   has_died ? " has died" : " could not start " + printable(bare(one.key)),
+                   one.detail);
+  }
+
+  void note_failure(const std::string& host, const std::string& what, const std::string& why) {
+    if (failed_start.empty())
+      failed_start = "node " + printable(host) + what
+                     + " during the drain, so its build may be bad: " + printable(why);
+  }
+
+  /// A host restarts such a singleton by itself, so the history tells nothing of its failure.
+  void check_restarts(client& node, milliseconds patience) {
+    const auto ask_why = [&](auto& self, const key& name) {
+      return node.api().why(self, name, {.deadline = patience});
+    };
+    for (const auto& heir : heirs) {
+      list_options which{.node = heir, .limit = 1000, .deadline = patience};
+      for (bool has_more = !heir.empty(); has_more && failed_start.empty();) {
+        const auto page = ask_cluster<name_list>(
+          node, patience, [&](auto* self) { return node.api().list_names(self, which); });
+        std::vector<key> names;
+        for (const auto& one : page.names)
+          if (one.settings && one.settings->restart_on_failure && moved.contains(one.name))
+            names.emplace_back(nlohmann::json::parse(one.name));
+        for (const auto& why : ask_all<lock_report>(node, names, ask_why))
+          if (why && why->singleton && why->singleton->failures
+              && why->singleton->failures->in_a_row > 0)
+            note_failure(heir, " could not start " + printable(bare(why->singleton->name)),
+                         why->singleton->failures->last);
+        which.after = page.next;
+        has_more = !page.next.empty();
+      }
+    }
   }
 
   /// Call it at each look, because the cluster keeps only its latest events.
@@ -338,8 +368,11 @@ int finish(const drain_args& args, const drain_report& found) {
 
 int fail_with(const drain_args& args, const drain_report& found, const std::string& why,
               int status) {
-  if (args.given.json)
-    print_json(found);
+  if (args.given.json) {
+    nlohmann::json result = found;
+    result["error"] = why;
+    print_json(result);
+  }
   return complain(why, status);
 }
 
@@ -394,6 +427,7 @@ int run_drain(const drain_args& args, std::chrono::milliseconds patience) {
     if (found.drained && found.singletons == 0) {
       if (!first)
         history.ask_host(*node, found, deadline - patience, patience);
+      history.check_restarts(*node, patience);
       history.add_losses_to(found);
       const auto& failed_start = history.failed_start;
       if (!failed_start.empty() && found.lost == 0)

@@ -46,6 +46,12 @@ std::string describe_move(const failed_move& failure) {
          + printable(failure.error.substr(is_loss ? prefix.size() : 0));
 }
 
+bool is_uneven(const rebalance_report& report) {
+  const auto [least, most] =
+    std::ranges::minmax_element(report.hosts, {}, [](const auto& host) { return host.second; });
+  return !report.hosts.empty() && most->second > least->second + 1;
+}
+
 int finish_rebalance(const rebalance_args& args, const rebalance_report& report) {
   // The count of declines may include those of another operator's rebalance.
   const auto moved = report.begun - std::min(report.begun, report.declined);
@@ -61,7 +67,7 @@ int finish_rebalance(const rebalance_args& args, const rebalance_report& report)
   if (report.declined > 0)
     mention("hosts have declined " + std::to_string(report.declined)
             + " of the moves, which would cost a lock or work: try again later, or add --force");
-  else if (moved == 0)
+  else if (moved == 0 || is_uneven(report))
     mention("plain singletons stay, because a move resets them: give their type the option "
             "rebalance, or add --force");
   return exit_ok;

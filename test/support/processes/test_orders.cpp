@@ -106,6 +106,11 @@ public:
       if (!counter)
         counter = node_.api().name(name, "counter");
       sys.spawn(incrementer, counter, order);
+    } else if (op == "supervise") {
+      const auto name = order["name"].get<std::string>();
+      counters_[name] =
+        node_.api().name(name, order["type"].get<std::string>(), {}, {.restart_on_failure = true});
+      caf::anon_send(counters_[name], self_atom::value);
     } else if (op == "stamp") {
       say({{"id", order["id"]}, {"ok", stamp_until_death(order["file"].get<std::string>())}});
     } else if (op == "exit") {

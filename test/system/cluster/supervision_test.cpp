@@ -155,6 +155,20 @@ TEST_CASE("supervision: a drain fails if a successor throws, or its host dies") 
   }
 }
 
+TEST_CASE("supervision: a drain fails if a successor throws that its host restarts") {
+  service cluster;
+  cluster.add_host("risky-old");
+  const auto caller = cluster.client("caller");
+  caller->write_json({{"op", "supervise"}, {"name", "n0"}, {"type", "fussy"}});
+  REQUIRE(eventually(in_time, [&] { return cluster.run("whereis", {"n0"}).status == 0; }));
+  cluster.add_host("risky-good");
+  CHECK(cluster.run("drain", {"risky-old"}).status == 0);
+  cluster.add_host("risky-bad");
+  const auto drained = cluster.run("drain", {"risky-good", "--json"});
+  CHECK(drained.status == 1);
+  CHECK_MESSAGE(contains(drained.json()["error"].dump(), "no database here"), drained.out);
+}
+
 TEST_CASE("supervision: a drain fails if a start has failed, even if all have moved") {
   service cluster;
   cluster.add_host("risky-old");
@@ -223,6 +237,18 @@ TEST_CASE("supervision: why and top show a slow start after its instance has end
     eventually(in_time, [&] { return contains(cluster.run("why", {"n0"}).out, "its start"); }));
   CHECK(cluster.run("why", {"n0", "--json"}).json()["slow_requests"][0]["start_ms"] >= 1000);
   CHECK(contains(cluster.run("top", {"--times", "1", "--every", "100ms"}).out, "its start"));
+}
+
+TEST_CASE("supervision: a rebalance that leaves the hosts uneven says why") {
+  service cluster;
+  cluster.add_host("h1");
+  cluster.start_singletons(4, "counter");
+  for (const auto* name : {"saved-1", "saved-2"})
+    REQUIRE(cluster.run("whereis", {name, "--type", "durable-counter"}).status == 0);
+  cluster.add_host("h2");
+  const auto rebalanced = cluster.run("rebalance", {});
+  CHECK(contains(rebalanced.out, "Moved 1 singleton."));
+  CHECK(contains(rebalanced.err, "plain singletons stay"));
 }
 
 TEST_CASE("supervision: an operator rebalances, and restarts, moves and stops a singleton") {
