@@ -29,8 +29,8 @@ constexpr std::size_t secret_bytes = 32;
 /// Between the starts of guardians that end too soon.
 constexpr std::chrono::milliseconds restart_min{100};
 constexpr std::chrono::milliseconds restart_max{10'000};
-/// The start of a program may hang with its file system.
-constexpr std::chrono::seconds first_start_patience{1};
+/// The pause after three failures in a row. The first start has failed for good by then.
+constexpr auto pause_after_last_try = 4 * restart_min;
 /// A guardian that has lived this long was no failure to start.
 constexpr std::chrono::seconds lived{30};
 /// Host names of voters that cannot be reached are looked up again, at most this often.
@@ -110,9 +110,11 @@ void guardian_keeper::start(node_id self) {
   thread_ = net::quiet_thread([this] { run(); });
 }
 
-void guardian_keeper::await_first_start() const {
+std::string guardian_keeper::await_first_start(std::chrono::milliseconds patience) const {
   std::unique_lock guard{mutex_};
-  tried_signal_.wait_for(guard, first_start_patience, [this] { return tried_ || stopping_; });
+  if (!tried_signal_.wait_for(guard, patience, [this] { return tried_ || stopping_; }))
+    return setup_.program + " has not answered: it must be the paxtor-guardian of this release";
+  return start_problem_;
 }
 
 void guardian_keeper::voters_are(std::vector<plan::voter> voters) {
@@ -132,7 +134,7 @@ void guardian_keeper::has_strict_owners() {
   inbox_->ring();
 }
 
-void guardian_keeper::cover_children() {
+void guardian_keeper::cover_children(std::chrono::milliseconds patience) {
   {
     std::lock_guard guard{mutex_};
     covers_children_ = true;
@@ -141,7 +143,7 @@ void guardian_keeper::cover_children() {
     tried_ = false;
   }
   inbox_->ring();
-  await_first_start();
+  (void)await_first_start(patience); // The thread has warned, and a sole voter can do without.
 }
 
 void guardian_keeper::name_culprit(std::uint64_t culprit_hash) const {
@@ -203,9 +205,12 @@ void guardian_keeper::run() {
     {
       std::lock_guard guard{mutex_};
       // `paxtor lock` waits for its own children only, and should start quickly.
-      tried_ = tried_
-               || (covers_children == covers_children_
-                   && (!child_ || child_->has_forked() || !setup_.awaits.empty()));
+      const bool is_ready =
+        !is_needed || !setup_.awaits.empty() || (child_ && child_->has_forked());
+      if (!tried_ && covers_children == covers_children_) {
+        tried_ = is_ready || backoff_ >= pause_after_last_try;
+        start_problem_ = is_ready ? "" : setup_.program + " does not run: " + last_problem_;
+      }
     }
     tried_signal_.notify_all();
     auto patience = -1;

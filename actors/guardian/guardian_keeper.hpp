@@ -73,9 +73,9 @@ public:
   [[nodiscard]] const std::string& secret() const { return secret_; }
 
   void start(node_id self);
-  /// Waits, for a second at most, until the first guardian has its orders or has failed to start.
-  /// Without `awaits`, the guardian is no child of this process by then.
-  void await_first_start() const;
+  /// Waits until the first guardian runs and has its orders, or until it is clear that none will.
+  /// Returns why none runs, or "". Without `awaits`, the guardian is no child of this process by then.
+  [[nodiscard]] std::string await_first_start(std::chrono::milliseconds patience) const;
 
   /// These are the voters from now on, all but this node: the guardian is told.
   void voters_are(std::vector<plan::voter> voters);
@@ -83,9 +83,9 @@ public:
   /// From now on this node may hold strict locks that no other proof can free: if it dies, its
   /// guardian tells the cluster however long that is away.
   void has_strict_owners();
-  /// F10: starts a guardian even while this node is the only voter. It returns as
+  /// F10: starts a guardian even while this node is the only voter. It waits as
   /// `await_first_start`.
-  void cover_children();
+  void cover_children(std::chrono::milliseconds patience);
 
   /// R9: the guardian's certificate will name this singleton. It allocates nothing and takes no
   /// lock, since the process has crashed.
@@ -140,6 +140,8 @@ private:
   mutable std::mutex mutex_;
   mutable std::condition_variable tried_signal_;
   bool tried_ = false;
+  /// Why the first starts have failed.
+  std::string start_problem_;
   bool strict_ = false;
   bool covers_children_ = false;
   /// What setup or `voters_are` said last.

@@ -80,6 +80,16 @@ std::uint64_t random_number() {
   return (std::uint64_t{source()} << 32) | source();
 }
 
+/// The start of a program may hang with its file system.
+constexpr std::chrono::seconds guardian_patience{30};
+
+std::runtime_error no_guardian(const std::string& why) {
+  return std::runtime_error{"no guardian, so a stopped holder or a dead one's children could run "
+                            "beside the next holder (to accept that, turn the option guardian "
+                            "off): "
+                            + why};
+}
+
 } // namespace
 
 node::node(caf::actor_system& sys, plan what)
@@ -160,9 +170,6 @@ caf::expected<std::shared_ptr<node>> node::join(caf::actor_system& sys, const pl
       result->data_->joined();
     if (result->data_ && what.keeps_log())
       result->remove_damaged_store();
-    // Joining can be quicker than that, and the first lock needs a guardian too.
-    if (result->guardian_)
-      result->guardian_->await_first_start();
     return result;
   }
   auto why = why_not(timeout);
@@ -192,10 +199,7 @@ std::unique_ptr<guardian_keeper> node::make_guardian() const {
   auto made = guardian_keeper::make(std::move(setup), why);
   // The kernel kills the children of PID 1 at its end.
   if (!made && !alone && plan_.options.guardian_awaits.empty() && ::getpid() != 1)
-    throw std::runtime_error{"no guardian, so a stopped holder or a dead one's children could run "
-                             "beside the next holder (to accept that, turn the option guardian "
-                             "off): "
-                             + why};
+    throw no_guardian(why);
   if (!made && !alone)
     log_.warn("no guardian: if this process crashes, its locks are freed only after the ttl "
               "(paxtor.guardian=false turns off the guardian and this warning)",
@@ -457,6 +461,8 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
     setup.info.seal = guardian_->seal();
   if (auto problem = open_data(setup))
     return problem;
+  if (guardian_)
+    guardian_->start(id_);
   if (plan_.simulated)
     add_proofs_of(*plan_.simulated, setup);
   setup.voters_changed = guardian_news();
@@ -521,8 +527,10 @@ caf::error node::start(net::parking_unit* unit, const std::function<void()>& sta
       where.port = port_;
     endpoint = to_string(where);
   }
+  // Before the session opens, because the first lock or singleton needs it too.
   if (guardian_)
-    guardian_->start(id_);
+    if (const auto why = guardian_->await_first_start(guardian_patience); !why.empty())
+      throw no_guardian(why);
   // The test kit's nodes share one process, so no node would be left to hear of a crash.
   if (hosts_singletons_ && !plan_.simulated)
     crash_watch_.emplace([this](const crash_site& site) { report_crash(site); });
@@ -568,7 +576,7 @@ caf::actor_system* node::system() const {
 std::shared_ptr<guardian::shared_page> node::prepare_for_threads() {
   dog_->leave_count_to_caller();
   if (guardian_)
-    guardian_->cover_children();
+    guardian_->cover_children(guardian_patience);
   return dog_->page();
 }
 

@@ -1,6 +1,8 @@
 // What a cluster does when a process dies that has a guardian, and when there is none to tell.
 
 #include <csignal>
+#include <filesystem>
+#include <fstream>
 #include <thread>
 
 #include <doctest/doctest.h>
@@ -204,20 +206,11 @@ TEST_CASE("guardian: without the program a node does not join") {
   CHECK(contains(lonely.err, "no guardian, so a stopped holder"));
   CHECK(contains(lonely.err, "'/no/such/program' is not an executable program"));
   // One that ends again and again is mentioned once.
-  const auto failing =
-    nodes.mark().start({"demo-node", "--voters", nodes.voters(), "--ttl", nodes.ttl(), "--name",
-                        "failing", "--guardian-program", "/bin/false", "--log-level", "warn"});
-  REQUIRE(failing->read_json(15s));
-  int id = 0;
-  CHECK(eventually(20s, [&] {
-    failing->write_json({{"op", "status"}, {"id", ++id}});
-    return answer(*failing, id, 5s)["status"]["guardian"]["started"] >= 3;
-  }));
-  failing->close_stdin();
-  CHECK(failing->wait(10s) == 0);
-  const auto ended = failing->read_errors(1s);
-  CHECK(contains(ended, "exited with status 1"));
-  CHECK(ended.find("exited with status 1") == ended.rfind("exited with status 1"));
+  const auto failing = nodes.run("node", {"--name", "failing", "--guardian-program", "/bin/false"});
+  CHECK(failing.status == 69);
+  CHECK(contains(failing.err, "/bin/false does not run: exited with status 1"));
+  CHECK(failing.err.find("why=") == failing.err.rfind("why="));
+  CHECK(failing.err.find("how=") == failing.err.rfind("how="));
   const auto without =
     nodes.run("lock", {"--guardian-program", "/no/such/program", "k", "--", "true"});
   CHECK(without.status == 0);
@@ -227,6 +220,19 @@ TEST_CASE("guardian: without the program a node does not join") {
   CHECK(contains(wrong.err, "want true or false"));
   CHECK(nodes.run("status", {"--guardian", "off"}).status == 64);
   const scratch dir;
+  // One that fails once, or is slow, is waited for.
+  const auto shaky = dir.write("shaky", "#!/bin/sh\nmkdir \"$0.tried\" && exit 1\nsleep 1.5\nexec "
+                                          + std::string{PAXTOR_GUARDIAN} + "\n");
+  std::filesystem::permissions(shaky, std::filesystem::perms::owner_all);
+  const auto patient = nodes.mark().start(
+    {"demo-node", "--voters", nodes.voters(), "--ttl", nodes.ttl(), "--guardian-program", shaky});
+  REQUIRE(patient->read_json(in_time).value_or(nullptr)["ready"] == true);
+  patient->write_json({{"op", "status"}, {"id", 1}});
+  const auto guardian = answer(*patient, 1, in_time)["status"]["guardian"];
+  CHECK(guardian["started"] == 2);
+  std::string name;
+  std::ifstream{"/proc/" + guardian["pid"].dump() + "/comm"} >> name;
+  CHECK(name == "paxtor-guardian");
   const auto off = nodes.mark().start(
     {"demo-node", "--voters", nodes.voters(), "--ttl", nodes.ttl(), "--name", "off", "--config",
      dir.write("off.json", R"({"guardian": false, "guardian_program": "/no/such/program"})")});
