@@ -37,6 +37,11 @@ bool kill_and_await(std::uint64_t first_mark, std::uint64_t last_mark) {
   return round > 0;
 }
 
+/// Of two marks, where 0 is none.
+std::uint64_t earlier(std::uint64_t one, std::uint64_t other) {
+  return one == 0 || other == 0 ? std::max(one, other) : std::min(one, other);
+}
+
 const handle_end& lock_lost() {
   static const auto* const reason = new handle_end{make_reason(
     PAXTOR_OWNERSHIP_LOST, "the node is losing its lease: stop the work and release the lock "
@@ -160,11 +165,12 @@ void thread_locks::request(const std::shared_ptr<lock_handle>& lock, actors::thr
 
 void thread_locks::hold(lock_handle& lock) {
   lock.is_held_ = true;
-  lock.mark_ = marks_.insert(marks_.end(), parts_.marks.advance());
+  auto& marks = lock.session_.valid() ? bounded_marks_ : strict_marks_;
+  lock.mark_ = marks.insert(marks.end(), parts_.marks.advance());
   publish_marks();
   if (lock.session_.valid()) {
     session_of_holders_ = lock.session_;
-    (*parts_.page)->owners = ++bounded_holders_;
+    (*parts_.page)->owners = bounded_marks_.size();
   }
 }
 
@@ -218,14 +224,16 @@ thread_locks::expect_report(local_actor_id id, const lock_handle& owner, lock_ha
 }
 
 void thread_locks::forget_holder(const lock_handle& lock) {
-  if (lock.has_lost_lease() && (first_lost_mark_ == 0 || *lock.mark_ < first_lost_mark_))
-    first_lost_mark_ = *lock.mark_;
-  marks_.erase(lock.mark_);
+  if (lock.has_lost_lease())
+    first_lost_mark_ = earlier(first_lost_mark_, *lock.mark_);
   if (lock.session_.valid()) {
+    bounded_marks_.erase(lock.mark_);
     // If the lease ends meanwhile, the watchdog ends this process, and the guardian kills the rest.
-    if (bounded_holders_ == 1 && first_lost_mark_ != 0)
+    if (bounded_marks_.empty() && first_lost_mark_ != 0)
       kill_children_of_lost_locks();
-    (*parts_.page)->owners = --bounded_holders_;
+    (*parts_.page)->owners = bounded_marks_.size();
+  } else {
+    strict_marks_.erase(lock.mark_);
   }
   publish_marks();
 }
@@ -241,10 +249,12 @@ void thread_locks::kill_children_of_lost_locks() {
 }
 
 void thread_locks::publish_marks() {
-  auto first = marks_.empty() ? 0 : marks_.front();
-  if (first_lost_mark_ != 0 && (first == 0 || first_lost_mark_ < first))
-    first = first_lost_mark_;
-  (*parts_.page)->first_mark.store(first, std::memory_order_release);
+  const auto first_of = [](const auto& marks) { return marks.empty() ? 0 : marks.front(); };
+  const auto first_bounded = earlier(first_lost_mark_, first_of(bounded_marks_));
+  const auto& page = *parts_.page;
+  page->first_mark.store(earlier(first_bounded, first_of(strict_marks_)),
+                         std::memory_order_release);
+  page->first_bounded_mark.store(first_bounded, std::memory_order_release);
 }
 
 void thread_locks::order(actors::thread_order next) {

@@ -141,11 +141,11 @@ private:
   session::nested_locks nested_;
   bool awaits_releases_ = true;
   bool has_agent_ended_ = false;
-  /// The bounded locks that the program holds, and their session: the next one waits for them (F3).
-  std::uint64_t bounded_holders_ = 0;
+  /// Of the locks that the program holds, the oldest first.
+  std::list<std::uint64_t> strict_marks_;
+  std::list<std::uint64_t> bounded_marks_;
+  /// Of the bounded ones. The next session waits for them (F3).
   session_id session_of_holders_{};
-  /// Of the held locks, the oldest first.
-  std::list<std::uint64_t> marks_;
   /// The least mark of the locks that were released after their loss. 0: there is none.
   std::uint64_t first_lost_mark_ = 0;
   std::size_t unstored_releases_ = 0;

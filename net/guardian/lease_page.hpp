@@ -22,6 +22,8 @@ struct lease_page {
   /// The marks of the processes that were started under a held lock. 0 first: there are none.
   std::atomic<std::uint64_t> first_mark;
   std::atomic<std::uint64_t> last_mark;
+  /// As `first_mark`, but only for the locks that end with the lease.
+  std::atomic<std::uint64_t> first_bounded_mark;
 };
 
 /// A mapping of a `lease_page`.

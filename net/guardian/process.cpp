@@ -21,6 +21,7 @@
 #include "libpaxtor/session/wire/frame.hpp"
 #include "net/guardian/child_marks.hpp"
 #include "net/guardian/lease_page.hpp"
+#include "net/guardian/lease_rule.hpp"
 #include "net/guardian/orders.hpp"
 #include "net/guardian/voter_link.hpp"
 #include "net/guardian/ward.hpp"
@@ -37,10 +38,6 @@ std::uint64_t random_number() {
 
 /// A guardian that goes on for a day shows the kernel at least so often that it does not hang.
 constexpr std::chrono::seconds longest_sleep{60};
-
-/// The node's own watchdog names the keys when it ends the process, so it gets this time first.
-/// That does not apply to a stopped process, in which no thread runs.
-constexpr std::chrono::milliseconds watchdog_patience{500};
 
 /// Between two looks at something that is expected soon, growing.
 constexpr std::chrono::milliseconds look_again_min{1};
@@ -94,8 +91,7 @@ private:
   net::channel memory_;
   net::timer look_{net_.loop, [this] { look_at_ward(); }};
   std::chrono::milliseconds look_pause_ = look_again_max;
-  /// When it first saw owners without a lease.
-  std::optional<clock::time_point> overdue_since_;
+  lease_rule lease_rule_;
   bool has_killed_ = false;
   bool has_killed_children_ = false;
   /// The ward, while its children may live.
@@ -312,27 +308,29 @@ void process::look_at_ward() {
 }
 
 std::chrono::nanoseconds process::enforce_lease() {
+  using std::chrono::nanoseconds;
   const auto& page = *page_;
-  // The clock first: a lease that is read later cannot have been renewed since.
-  const auto now_ns = net::boot_ns();
-  const bool has_owners = page->owners > 0;
-  const auto end_ns = page->lease_end_ns.load();
-  const std::chrono::nanoseconds left{end_ns - now_ns};
-  if (left.count() > 0 || !has_owners || end_ns == 0) {
-    overdue_since_.reset();
-    if (left.count() > 0)
-      return net::timeout_before(left);
-    const std::chrono::nanoseconds margin{page->margin_ns};
-    return margin.count() > 0 ? net::timeout_before(margin) : look_again_max;
+  // The clock and the marks first: a lease that is read later cannot have been renewed since.
+  lease_rule::sight seen{.now = nanoseconds{net::boot_ns()}};
+  const auto first_mark = page->first_bounded_mark.load();
+  const auto last_mark = page->last_mark.load();
+  seen.has_owners = page->owners > 0;
+  seen.lease_end = nanoseconds{page->lease_end_ns};
+  seen.margin = nanoseconds{page->margin_ns};
+  const auto found = lease_rule_.judge(seen);
+  if (!found.is_due) {
+    if (std::exchange(has_killed_children_, false))
+      tell("has killed the processes that were started under a lost lock", true);
+    return found.next_look_in;
   }
-  const auto now = clock::now();
-  overdue_since_ = overdue_since_.value_or(now);
   const int ward = ward_fd_->owned.fd();
-  if ((is_stopped(ward) || now - *overdue_since_ >= watchdog_patience) && can_run(ward)) {
+  if ((found.is_overdue || is_stopped(ward)) && can_run(ward)) {
     has_killed_ = true;
     send_signal(ward, SIGKILL);
   }
-  return resend_min;
+  if (first_mark != 0 && !kill_marked(first_mark, last_mark, ward))
+    has_killed_children_ = true;
+  return found.next_look_in;
 }
 
 void process::on_ward_ready() {

@@ -3,7 +3,8 @@
 # Of what needs CAF, only the files that ask for a canary: the linker takes the first definition.
 foreach(file IN ITEMS actors/node/node actors/node/self_drain actors/client/watchdog net/caf/remoting/remote_requests
                       net/caf/remoting/hidden_actors net/caf/remoting/broker net/caf/remoting/call_links
-                      actors/http/server/request_reader actors/common/locked_calls net/guardian/child_marks)
+                      actors/http/server/request_reader actors/common/locked_calls net/guardian/child_marks
+                      net/guardian/lease_rule)
   target_sources(paxtor_canary_floors PRIVATE "${PROJECT_SOURCE_DIR}/${file}.cpp")
 endforeach()
 target_link_libraries(paxtor_canary_floors PRIVATE paxtor_actors)

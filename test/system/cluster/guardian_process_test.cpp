@@ -11,14 +11,17 @@
 #include <netinet/in.h>
 #include <poll.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "actors/guardian/guardian_program.hpp"
 #include "libpaxtor/base/codec.hpp"
+#include "net/guardian/lease_page.hpp"
 #include "net/guardian/orders.hpp"
 #include "net/guardian/ward.hpp"
+#include "net/transport/lease_clock.hpp"
 #include "net/transport/tls.hpp"
 #include "test/actors/authority.hpp"
 #include "test/system/cluster/fake_voter.hpp"
@@ -44,7 +47,8 @@ class watched {
 public:
   explicit watched(const std::vector<guardian::voter_address>& voters,
                    const std::vector<int>& awaits = {}, const net::tls_files& tls = {},
-                   const words& command = {"sleep", "1000"})
+                   const words& command = {"sleep", "1000"},
+                   const guardian::shared_page* page = nullptr)
       : ward_(std::make_unique<process>(command)) {
     // Kernels before 6.15 forget how a process has ended once another has reaped it.
     ::prctl(PR_SET_CHILD_SUBREAPER, 1);
@@ -55,8 +59,10 @@ public:
     const auto ward = guardian::open_pidfd(ward_->pid());
     REQUIRE(ward >= 0);
     std::vector<int> descriptors{ward};
+    if (page != nullptr)
+      descriptors.push_back(page->descriptor());
     descriptors.insert(descriptors.end(), awaits.begin(), awaits.end());
-    const guardian::ward_order order{"w", ward_node, secret, voters, tls};
+    const guardian::ward_order order{"w", ward_node, secret, voters, tls, false, page != nullptr};
     REQUIRE(child_->send(paxtor::encode(order), descriptors));
     ::close(ward);
   }
@@ -286,6 +292,35 @@ TEST_CASE("guardian: goes when it is told bye, stays on signals and when its nod
     CHECK(one.ended(2s) == exited_well);
     CHECK(a.heard() >= 1);
   }
+}
+
+TEST_CASE(
+  "guardian: kills a stopped ward and the children of bounded locks before the lease ends") {
+  constexpr std::uint64_t mark = (std::uint64_t{1} << 62U) - 1'000'000'000;
+  const auto own_mark = mark + 10 * static_cast<std::uint64_t>(::getpid());
+  const auto start_marked = [](std::uint64_t value) {
+    auto child = std::make_unique<process>(words{"sleep", "1000"});
+    const rlimit limit{value, RLIM_INFINITY};
+    REQUIRE(::prlimit(child->pid(), RLIMIT_LOCKS, &limit, nullptr) == 0);
+    return child;
+  };
+  const auto of_strict = start_marked(own_mark);
+  const auto of_bounded = start_marked(own_mark + 1);
+  const guardian::shared_page page;
+  page->first_mark = own_mark;
+  page->first_bounded_mark = page->last_mark = own_mark + 1;
+  page->owners = 1;
+  page->margin_ns = std::chrono::nanoseconds{8h}.count();
+  page->lease_end_ns = net::boot_ns() + std::chrono::nanoseconds{1h}.count();
+  fake_voter voter{manner::certifies};
+  watched guarded{{voter.address("a")}, {}, {}, {"sleep", "1000"}, &page};
+  REQUIRE(eventually(in_time, [&] { return !alive(of_bounded->pid()); }));
+  CHECK(alive(guarded.ward().pid()));
+  CHECK(alive(of_strict->pid()));
+  guarded.ward().signal(SIGSTOP);
+  CHECK(guarded.ended(in_time) == exited_well);
+  CHECK_FALSE(alive(of_strict->pid()));
+  CHECK(contains(voter.proof().detail, "killed by its guardian"));
 }
 
 TEST_CASE("guardian: takes other addresses, and ends if it is told nonsense first") {

@@ -1,12 +1,15 @@
 """What the tests of this folder share: child processes that end with their test, and a voter."""
 
+import contextlib
 import json
 import os
 import select
 import shutil
+import signal
 import subprocess
 import sys
 import time
+import uuid
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -23,6 +26,20 @@ def use_build(program, library):
     os.environ["PYTHONPATH"] = str(ROOT / "libpaxtor/python")
     os.environ["PYTHONDONTWRITEBYTECODE"] = "1"
     os.environ["PAXTOR_JOIN_TIMEOUT"] = f"{PATIENCE}s"
+
+
+def leave_no_guardians():
+    """Returns in a child, whose guardians end after it. One whose node kept a strict lock would try for a day."""
+    os.environ["TEST_RUN"] = run_id = uuid.uuid4().hex
+    if (child := os.fork()) == 0:
+        return
+    _, status = os.waitpid(child, 0)
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            is_ours = run_id.encode() in (process / "environ").read_bytes()
+            if is_ours and (process / "comm").read_text() == "paxtor-guardian\n":
+                os.kill(int(process.name), signal.SIGKILL)
+    sys.exit(os.waitstatus_to_exitcode(status))
 
 
 def skip_without(*tools):

@@ -13,6 +13,7 @@ import math
 import multiprocessing.pool
 import os
 import pickle
+import re
 import select
 import signal
 import subprocess
@@ -28,7 +29,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from unittest import mock
 
-from harness import PATIENCE, ROOT, Child, Voter, await_waiter, eventually, use_build
+from harness import PATIENCE, ROOT, Child, Voter, await_waiter, eventually, leave_no_guardians, use_build
 
 sys.path.insert(0, str(ROOT / "libpaxtor/python"))
 import paxtor  # noqa: E402
@@ -58,7 +59,7 @@ def interrupt_at(step):
 
 def is_alive(pid):
     with contextlib.suppress(OSError):
-        return "State:\tZ" not in Path(f"/proc/{pid}/status").read_text()
+        return not re.search("State:\t[ZX]", Path(f"/proc/{pid}/status").read_text())
     return False
 
 
@@ -1128,6 +1129,21 @@ class Processes(WithVoter):
                 self.assertEqual(child.wait(PATIENCE), status)
                 self.assert_free(cluster, "k")
 
+    def test_the_guardian_can_tell_the_children_of_bounded_locks_from_those_of_older_strict_ones(self):
+        with script("""
+            import resource, struct
+            from pathlib import Path
+            cluster = paxtor.join()
+            page = next(file for file in Path("/proc/self/fd").iterdir() if "paxtor-lease" in str(file.resolve()))
+            first_marks = lambda: struct.unpack_from("24xQ8xQ", page.read_bytes())  # As in lease_page.
+            mark = lambda: resource.getrlimit(10)[0]
+            with cluster.lock("strict", strict=True):
+                strict = mark()
+                with cluster.lock("bounded").acquire():
+                    print(first_marks() == (strict, mark()))
+                print(first_marks() == (strict, 0))""") as child:
+            self.assertEqual([child.line(), child.line()], ["True", "True"])
+
     def test_what_was_started_under_a_lock_is_dead_before_the_next_holder_begins(self):
         cluster = self.join()
         for end in ("os.kill(os.getpid(), 9)", "os._exit(0)", "os.execlp('sleep', 'sleep', '1000')"):
@@ -1299,12 +1315,12 @@ class Outage(WithVoter):
             print(child.wait())"""
         with script(holder.format(key="stopped")) as stopped, script(holder.format(key="cut off")) as cut_off:
             child, _ = stopped.line(), cut_off.line()
+            # No voter can have granted the locks again. The tests of lease_rule check when a guardian kills.
             stopped.send_signal(signal.SIGSTOP)
-            with self.join().lock("stopped"):
-                self.assertFalse(is_alive(child))
-                self.assertEqual(stopped.wait(PATIENCE), -signal.SIGKILL)
             self.voter.send_signal(signal.SIGSTOP)
             self.assertEqual(cut_off.line(), "-9")
+            self.assertEqual(stopped.wait(PATIENCE), -signal.SIGKILL)
+            eventually(lambda: not is_alive(child), "the stopped holder's child is killed")
             self.voter.send_signal(signal.SIGCONT)
 
     def test_the_release_of_a_strict_lock_arrives_after_a_leave_and_an_exit(self):
@@ -1336,6 +1352,7 @@ class Outage(WithVoter):
 
 if __name__ == "__main__":
     use_build(*sys.argv[1:3])
+    leave_no_guardians()
     # The linker has read LD_LIBRARY_PATH already. It finds a loaded library by its name.
     ctypes.CDLL(sys.argv[2])
     unittest.main(argv=[sys.argv[0], *sys.argv[3:]])
