@@ -2,6 +2,7 @@
 
 #include <csignal>
 #include <initializer_list>
+#include <mutex>
 
 namespace paxtor::tools {
 
@@ -19,7 +20,14 @@ public:
   deferred_signals(const deferred_signals&) = delete;
   deferred_signals& operator=(const deferred_signals&) = delete;
 
+  /// Another thread that ends the process for a signal locks this first.
+  static std::recursive_mutex& mutex() {
+    static std::recursive_mutex one;
+    return one;
+  }
+
 private:
+  std::lock_guard<std::recursive_mutex> guard_{mutex()};
   sigset_t before_{};
 };
 

@@ -1,6 +1,7 @@
 #include "tools/cli/leave_on_signal.hpp"
 
 #include <atomic>
+#include <mutex>
 #include <system_error>
 
 #include <fcntl.h>
@@ -8,6 +9,7 @@
 #include <unistd.h>
 
 #include "tools/cli/before_leaving.hpp"
+#include "tools/cli/deferred_signals.hpp"
 #include "tools/cli/signals.hpp"
 
 namespace paxtor::tools {
@@ -64,6 +66,7 @@ leave_on_signal::leave_on_signal(const cluster& node) {
         discard_all_output();
         before_leaving::run_all();
         leaving.leave();
+        const std::lock_guard guard{deferred_signals::mutex()};
         die_of(number);
       }
     }};
