@@ -189,7 +189,8 @@ class KubernetesTest(NetworkTest):
         self.wait("it prints tickets", lambda: "ticket " in pod.container.output())
         pid = pod.container.process.pid
         for _ in ("init", "program"):
-            pid = int(Path(f"/proc/{pid}/task/{pid}/children").read_text())
+            # The init's later child is the guardian, which it has adopted.
+            pid = int(Path(f"/proc/{pid}/task/{pid}/children").read_text().split()[0])
         os.kill(pid, signal.SIGKILL)
         self.assertEqual(pod.container.process.wait(PATIENCE), 137)
         ends = {end["node"]: end["reason"] for end in self.ask("members")["ended"]}
