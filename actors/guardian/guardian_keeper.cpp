@@ -206,7 +206,7 @@ void guardian_keeper::run() {
       std::lock_guard guard{mutex_};
       // `paxtor lock` waits for its own children only, and should start quickly.
       const bool is_ready =
-        !is_needed || !setup_.awaits.empty() || (child_ && child_->has_forked());
+        !is_needed || !setup_.awaits.empty() || (child_ && child_->has_forked() && has_reported_);
       if (!tried_ && covers_children == covers_children_) {
         tried_ = is_ready || backoff_ >= pause_after_last_try;
         start_problem_ = is_ready ? "" : setup_.program + " does not run: " + last_problem_;
@@ -302,6 +302,7 @@ bool guardian_keeper::tell() {
 void guardian_keeper::start_one() {
   std::string why;
   child_ = guardian_child::start(setup_.program, why);
+  has_reported_ = false;
   started_at_ = clock::now();
   if (child_) {
     // Those that are known now: it must know its ward however long the resolver takes.
@@ -351,6 +352,7 @@ void guardian_keeper::hear() {
   guardian::report news;
   if (packet.empty() || !decode(packet, news))
     return;
+  has_reported_ = true;
   if (!news.line.empty() && news.warn)
     log_.warn("guardian report", {{"line", news.line}});
   else if (!news.line.empty())

@@ -127,6 +127,8 @@ private:
 
   // The thread's.
   std::unique_ptr<guardian_child> child_;
+  /// So `child_` has taken its first order.
+  bool has_reported_ = false;
   std::vector<guardian::voter_address> told_;
   std::string last_order_;
   net::channel memory_;

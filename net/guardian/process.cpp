@@ -66,6 +66,7 @@ private:
   [[nodiscard]] bool nobody_left(clock::time_point now) const;
   void take_orders();
   void take(std::string_view packet, const std::vector<int>& descriptors);
+  void link();
   void set_voters(const std::vector<voter_address>& voters);
   void look_at_awaited(int fd);
   void take_descriptors(const std::vector<int>& descriptors);
@@ -100,6 +101,8 @@ private:
   bool unproven_ = false;    ///< one of them closed without saying so
   ward_order ward_;
   std::list<voter_link> links_;
+  std::string tls_problem_;
+  net::timer link_again_{net_.loop, [this] { link(); }};
 
   std::optional<clock::time_point> ended_at_;
   std::string how_;
@@ -222,16 +225,9 @@ void process::take(std::string_view packet, const std::vector<int>& descriptors)
   ward_ = std::move(order);
   if (first) {
     take_descriptors(descriptors);
-    std::string why;
-    if (!ward_.tls.empty())
-      net_.tls = net::certificates::open(ward_.tls, why);
-    if (!ward_.tls.empty() && !net_.tls) {
-      // Without links it can prove nothing; the node starts another one, later.
-      tell(why, true);
-      return quit();
-    }
+    tell({}); // The node waits for this before it joins.
   }
-  set_voters(ward_.voters);
+  link();
   // No file system is kept busy.
   if (::chdir("/") != 0)
     tell("cannot leave the working directory");
@@ -252,6 +248,18 @@ void process::take_descriptors(const std::vector<int>& descriptors) {
       look_at_awaited(fd);
   if (page_)
     look_.set(clock::now());
+}
+
+void process::link() {
+  std::string why;
+  if (!ward_.tls.empty() && !net_.tls)
+    net_.tls = net::certificates::open(ward_.tls, why);
+  if (ward_.tls.empty() || net_.tls)
+    return set_voters(ward_.voters);
+  // Without links it can prove nothing, but it still enforces the lease.
+  if (why != std::exchange(tls_problem_, why))
+    tell(why, true);
+  link_again_.set(clock::now() + look_again_max);
 }
 
 void process::set_voters(const std::vector<voter_address>& voters) {
@@ -336,8 +344,9 @@ std::chrono::nanoseconds process::enforce_lease() {
 void process::on_ward_ready() {
   // I39: libuv may call back for a descriptor that is not ready.
   if (ward_fd_->owned.has(POLLIN))
-    ward_ended(has_killed_ ? "killed by its guardian: it was stopped or frozen beyond its lease"
-                           : how_it_ended(ward_fd_->owned.fd(), oom_kills_));
+    ward_ended(has_killed_
+                 ? "killed by its guardian: it was stopped or frozen when its lease ran out"
+                 : how_it_ended(ward_fd_->owned.fd(), oom_kills_));
 }
 
 void process::ward_ended(std::string how) {

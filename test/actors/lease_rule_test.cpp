@@ -67,6 +67,7 @@ TEST_CASE("F10: a ward without owners or without a lease is spared, and looked a
     CHECK(found.next_look_in > margin / 4);
     CHECK(found.next_look_in * 5 / 4 <= margin - margin / 4);
   }
+  CHECK_FALSE(rule.judge(holder_at(seen.now)).is_overdue);
 }
 
 } // namespace lease_rule_test

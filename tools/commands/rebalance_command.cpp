@@ -68,7 +68,7 @@ int finish_rebalance(const rebalance_args& args, const rebalance_report& report)
     mention("hosts have declined " + std::to_string(report.declined)
             + " of the moves, which would cost a lock or work: try again later, or add --force");
   else if (moved == 0 || is_uneven(report))
-    mention("plain singletons stay, because a move resets them: give their type the option "
+    mention("any plain singletons stay, because a move resets them: give their type the option "
             "rebalance, or add --force");
   return exit_ok;
 }

@@ -306,21 +306,39 @@ TEST_CASE(
   };
   const auto of_strict = start_marked(own_mark);
   const auto of_bounded = start_marked(own_mark + 1);
+  const auto of_later = start_marked(own_mark + 2);
+  const auto of_other_node = start_marked(own_mark + 3);
   const guardian::shared_page page;
   page->first_mark = own_mark;
-  page->first_bounded_mark = page->last_mark = own_mark + 1;
+  page->first_bounded_mark = own_mark + 1;
+  page->last_mark = own_mark + 2;
   page->owners = 1;
   page->margin_ns = std::chrono::nanoseconds{8h}.count();
   page->lease_end_ns = net::boot_ns() + std::chrono::nanoseconds{1h}.count();
   fake_voter voter{manner::certifies};
   watched guarded{{voter.address("a")}, {}, {}, {"sleep", "1000"}, &page};
-  REQUIRE(eventually(in_time, [&] { return !alive(of_bounded->pid()); }));
+  REQUIRE(
+    eventually(in_time, [&] { return !alive(of_bounded->pid()) && !alive(of_later->pid()); }));
   CHECK(alive(guarded.ward().pid()));
   CHECK(alive(of_strict->pid()));
   guarded.ward().signal(SIGSTOP);
   CHECK(guarded.ended(in_time) == exited_well);
   CHECK_FALSE(alive(of_strict->pid()));
+  CHECK(alive(of_other_node->pid()));
   CHECK(contains(voter.proof().detail, "killed by its guardian"));
+}
+
+TEST_CASE("guardian: kills a ward that outlives its lease, also if it cannot read the TLS files") {
+  const guardian::shared_page page;
+  page->owners = 1;
+  page->lease_end_ns = net::boot_ns();
+  fake_voter voter{manner::certifies};
+  net::tls_files missing;
+  missing.certificate = missing.key = missing.ca = "/no/such/file";
+  watched guarded{{voter.address("a")}, {}, missing, {"sleep", "1000"}, &page};
+  CHECK(guarded.ended(in_time) == exited_well);
+  CHECK_FALSE(alive(guarded.ward().pid()));
+  CHECK(voter.heard() == 0);
 }
 
 TEST_CASE("guardian: takes other addresses, and ends if it is told nonsense first") {
