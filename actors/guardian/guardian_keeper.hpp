@@ -74,7 +74,7 @@ public:
 
   void start(node_id self);
   /// Waits until the first guardian runs and has its orders, or until it is clear that none will.
-  /// Returns why none runs, or "". Without `awaits`, the guardian is no child of this process by then.
+  /// Returns why none runs, or "". Without `awaits`, it is no child of this process by then.
   [[nodiscard]] std::string await_first_start(std::chrono::milliseconds patience) const;
 
   /// These are the voters from now on, all but this node: the guardian is told.

@@ -8,7 +8,7 @@
 
 namespace paxtor::guardian {
 
-/// The cluster may grant a ward's locks to others a hundredth of the ttl after the end of its lease.
+/// The cluster may grant a ward's locks to others a hundredth of the ttl after its lease's end.
 /// That is too short to find and kill processes on a busy machine, so the killing begins a quarter
 /// of the margin before that end. The owners have lost their locks a whole margin before it (F1).
 class lease_rule {
