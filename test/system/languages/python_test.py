@@ -1322,6 +1322,7 @@ class Outage(WithVoter):
             self.assertEqual(stopped.wait(PATIENCE), -signal.SIGKILL)
             eventually(lambda: not is_alive(child), "the stopped holder's child is killed")
             self.voter.send_signal(signal.SIGCONT)
+            self.assert_free(self.join(), "stopped")
 
     def test_the_release_of_a_strict_lock_arrives_after_a_leave_and_an_exit(self):
         holder = """
