@@ -5,17 +5,21 @@ from __future__ import annotations
 import functools
 import opcode
 from types import CodeType, FrameType
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from dis import Instruction
 
 _BEGINS_WITH = frozenset(("SETUP_WITH", "BEFORE_WITH", "BEFORE_ASYNC_WITH", "LOAD_SPECIAL"))
+_LOADS_VARIABLE = ("LOAD_FAST", "LOAD_DEREF", "LOAD_NAME", "LOAD_GLOBAL")
 _ENDS_WITH = opcode.opmap["WITH_EXCEPT_START"]
 
 
 class Statement(NamedTuple):
     """One item of a `with` statement."""
 
-    names: frozenset[str]
-    """The last ones of its subject and its target: b and d for `with a.b as c.d`."""
+    paths: tuple[tuple[str, ...], ...]
+    """Its subject and its target, if they are a variable or its attribute: (a, b) and (c,) for `with a.b as c`."""
     line: int | None
     begin: int
     body: int
@@ -47,6 +51,23 @@ def delegates(generator: FrameType) -> bool:
     return _instruction_of(generator) in ("SEND", "YIELD_FROM")
 
 
+def _names_of(step: Instruction) -> tuple[str, ...]:
+    """One instruction may do the work of two, and then has two names."""
+    return step.argval if isinstance(step.argval, tuple) else (step.argval,)
+
+
+def _loaded_path(steps: list[Instruction], index: int) -> tuple[str, ...]:
+    if steps[index].opname == "LOAD_ATTR":
+        return (owner := _loaded_path(steps, index - 1)) and (*owner, steps[index].argval)
+    return _names_of(steps[index])[-1:] if any(load in steps[index].opname for load in _LOADS_VARIABLE) else ()
+
+
+def _stored_path(steps: list[Instruction], index: int) -> tuple[str, ...]:
+    if steps[index].opname == "STORE_ATTR":
+        return (owner := _loaded_path(steps, index - 1)) and (*owner, steps[index].argval)
+    return tuple(name for name in _names_of(steps[index])[:1] if isinstance(name, str))
+
+
 @functools.lru_cache(maxsize=1024)
 def statements_of(code: CodeType) -> tuple[Statement, ...]:
     if _ENDS_WITH not in code.co_code[::2]:
@@ -57,14 +78,10 @@ def statements_of(code: CodeType) -> tuple[Statement, ...]:
     found = []
     for index, step in enumerate(steps):
         if step.opname in _BEGINS_WITH and not step.argrepr.endswith("enter__"):
-            store = next(later for later in steps[index:] if later.opname.startswith(("STORE_", "POP_TOP")))
-            subject, target = steps[index - 1].argval, store.argval
-            # One instruction may do the work of two, and then has two names.
-            names = (subject[-1] if isinstance(subject, tuple) else subject,
-                     target[0] if isinstance(target, tuple) else target)
+            store = next(at for at in range(index, len(steps)) if steps[at].opname.startswith(("STORE_", "POP_TOP")))
+            paths = _loaded_path(steps, index - 1), _stored_path(steps, store)
             line = next(line for start, end, line in code.co_lines() if start <= step.offset < end)
-            found.append(Statement(frozenset(name for name in names if isinstance(name, str)), line, step.offset,
-                                   store.offset))
+            found.append(Statement(tuple(filter(None, paths)), line, step.offset, steps[store].offset))
     return tuple(found)
 
 

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 _COROUTINE_FLAG = 0x80  # CO_COROUTINE
 _NO_EXPIRY = "a lock stays valid for as long as its process is alive and reaches the cluster"
 _NOT_INSIDE = (". Only code inside a `with` statement gets that statement's lock again. Use one, also for an "
-               "ExitStack. To pass a lock on to another thread, use acquire()")
+               "ExitStack: `with ... as stack`. To pass a lock on to another thread, use acquire()")
 _OTHER_HABITS = {
     "locked": "use `held.valid` for your own lock, or cluster.observe(key) for any holder",
     "owned": "use `held.valid`, where `held` is the result of `with` or acquire()",

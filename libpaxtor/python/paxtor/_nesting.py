@@ -15,32 +15,37 @@ from typing import TYPE_CHECKING, Any
 
 from . import _statements
 from ._bytecode import runs_a_job
-from ._statements import GENERATOR_FLAGS, Ender, frames_from
+from ._statements import GENERATOR_FLAGS, Ender, Filled, Running, frames_from
 
 if TYPE_CHECKING:
     from asyncio import Task
 
 _numbers = itertools.count(1)
+# With a scope for each of any number of ExitStacks, filling them would take quadratic time.
+_MAX_STACKS_WITHOUT_STATEMENT = 64
 
 
 class Scope:
     """A call of a function that has open blocks. Their locks keep it alive, and have its number as their caller.
 
-    A block that no `with` statement will end has a scope without a frame.
+    A block that no `with` statement is to end yet has a scope without a frame.
     """
 
-    __slots__ = ("__weakref__", "consumer", "ender", "frame", "number", "siblings", "task")
+    __slots__ = ("__weakref__", "consumer", "ender", "exit_stacks", "frame", "number", "siblings", "task")
 
-    def __init__(self, frame: FrameType | None, ender: Ender | None, task: Task[object] | None) -> None:
-        self.frame, self.ender, self.task, self.number = frame, ender, task, next(_numbers)
+    def __init__(self, frame: FrameType | None, ender: Ender | None, exit_stacks: tuple[Filled, ...],
+                 task: Task[object] | None) -> None:
+        self.frame, self.ender, self.exit_stacks = frame, ender, exit_stacks
+        self.task, self.number = task, next(_numbers)
         self.consumer: FrameType | None = None
         """The function that took a generator's items when the block began, or else the first of its job."""
         self.siblings: weakref.WeakSet[Scope] | None = None
         """Keeps a generator's entry in `_of_generators` alive."""
 
-    def encloses(self, running: set[FrameType]) -> bool:
-        return (self.frame is not None and self.frame in running
-                and (self.ender is None or self.ender.has_block(self.frame, running)))
+    def encloses(self, running: Running) -> bool:
+        return (self.frame is not None and self.frame in running.frames
+                and (self.ender is None or self.ender.has_block(self.frame, running))
+                or running.will_end(self.exit_stacks))
 
 
 # The loop of a pool's thread stays on the stack when it has entered a `contextmanager` for a request. But such
@@ -61,7 +66,7 @@ def _job_of(stack: list[FrameType]) -> list[FrameType]:
 
 def _related(frame: FrameType, task: Task[object] | None, known: list[Scope]) -> tuple[list[Scope], list[Scope]]:
     stack = list(frames_from(frame))
-    running, in_job = set(stack), None
+    running, in_job = Running(stack), None
     outer = [scope for above in (_within(task, stack) if _of_generators else ())
              for scope in _of_generators.get(above, ()) if scope.encloses(running)]
     blocked = []
@@ -72,7 +77,7 @@ def _related(frame: FrameType, task: Task[object] | None, known: list[Scope]) ->
             in_job = in_job or set(_job_of(stack))
             # A coroutine that has returned does not remember its caller, so its task stands for that.
             is_of_task = task is not None and not (scope.frame and scope.frame.f_code.co_flags & GENERATOR_FLAGS)
-            if scope.task is task and (is_of_task or scope.consumer in running or scope.frame in running
+            if scope.task is task and (is_of_task or scope.consumer in running.frames or scope.frame in running.frames
                                        or not in_job.isdisjoint(frames_from(scope.consumer or scope.frame))):
                 blocked.append(scope)
         elif scope in outer:
@@ -91,14 +96,15 @@ def enter(caller: FrameType, task: Task[object] | None, is_statement: bool) -> t
     """
     frame: FrameType | None = caller
     ender = None
+    exit_stacks: tuple[Filled, ...] = ()
     if not is_statement or _statements.enters_for_caller(caller):
-        frame, ender = _statements.find(_within(task, list(frames_from(caller))), is_statement)
+        frame, ender, exit_stacks = _statements.find(_within(task, list(frames_from(caller))), is_statement)
     known = [scope for reference in _scopes.get() if (scope := reference()) is not None]
     outer, blocked = _related(caller, task, known) if known or _of_generators else ([], [])
     for scope in outer:
-        if scope.frame is frame and (ender.is_like(scope.ender) if ender else scope.ender is None):
+        if scope.frame is frame and scope.ender == ender and scope.exit_stacks == exit_stacks:
             return scope, outer, blocked
-    own = Scope(frame, ender, task)
+    own = Scope(frame, ender, exit_stacks, task)
     is_generator = frame is not None and frame.f_code.co_flags & GENERATOR_FLAGS
     if frame is not None and is_generator:
         own.siblings = _of_generators.setdefault(frame, weakref.WeakSet())
@@ -109,8 +115,11 @@ def enter(caller: FrameType, task: Task[object] | None, is_statement: bool) -> t
         consumer = next((above for above in frames_from(frame) if not above.f_code.co_flags & GENERATOR_FLAGS), None)
         own.consumer = None if consumer is None or runs_a_job(consumer) else consumer
     if frame is None:  # Such blocks share a scope too, or many of them would take quadratic time.
-        for scope in blocked:
-            if (scope.frame, scope.consumer, scope.task) == (None, own.consumer, task):
+        alike = [scope for scope in blocked if (scope.frame, scope.consumer, scope.task) == (None, own.consumer, task)]
+        if len(alike) >= _MAX_STACKS_WITHOUT_STATEMENT:
+            own.exit_stacks = ()
+        for scope in alike:
+            if scope.exit_stacks == own.exit_stacks:
                 return scope, outer, blocked
     _scopes.set(tuple([weakref.ref(scope) for scope in (*known, own)]))
     return own, outer, blocked

@@ -881,14 +881,17 @@ class Nesting(WithVoter):
 
         list(rows())
 
-    def test_the_exit_stack_around_a_loop_lends_no_lock_to_a_task(self):
-        lock = self.join().lock("k", timeout=30)
+    def test_the_exit_stack_around_a_loop_lends_a_lock_only_to_the_task_that_has_entered_it(self):
+        lock = self.join().lock("k", timeout=0)
+
+        async def token():
+            async with lock as held:
+                return held.token
 
         async def main():
-            stack.enter_context(lock)
-            with self.assertRaises(paxtor.Deadlock):
-                async with lock:
-                    pass
+            self.assertEqual(stack.enter_context(lock).token, await token())
+            with self.assertRaises(paxtor.Busy):
+                await asyncio.create_task(token())
 
         with contextlib.ExitStack() as stack:
             asyncio.run(main())
@@ -956,6 +959,75 @@ class Nesting(WithVoter):
             stack.enter_context(make())
             self.assertRaises(paxtor.Deadlock, lambda: next(block(lock)))
             stack.close()
+
+    def test_a_stack_that_is_filled_before_its_statement_lends_its_lock(self):
+        cluster = self.join()
+
+        def lock(key="k"):
+            return cluster.lock(key, timeout=30)
+
+        def expect_deadlock(key="k"):
+            with self.assertRaises(paxtor.Deadlock):
+                next(block(lock(key)))
+
+        def bare(manager):
+            stack = contextlib.ExitStack()
+            return stack, stack.enter_context(manager)
+
+        def popped(manager):
+            with contextlib.ExitStack() as stack:
+                held = stack.enter_context(manager)
+                return stack.pop_all(), held
+
+        for make, wrap in itertools.product((bare, popped), (lambda one: one, contextlib.contextmanager(block))):
+            (other, _), (stack, held) = make(lock("other")), make(wrap(lock()))
+            expect_deadlock()
+            with stack:
+                self.assertEqual(next(block(lock())).token, held.token)
+                expect_deadlock("other")
+                stack.enter_context(other)
+                next(block(lock("other")))
+                with contextlib.closing(stack.pop_all()):
+                    expect_deadlock()
+
+    def test_many_stacks_without_a_statement_have_few_scopes_and_lend_only_their_own_locks(self):
+        cluster = self.join()
+        stacks = [contextlib.ExitStack() for _ in range(100)]
+        held = [stack.enter_context(cluster.lock(f"k{number}")) for number, stack in enumerate(stacks)]
+        self.assertEqual(len({one._scope for one in held}), 65)
+        for stack in stacks[:-1]:
+            with stack:
+                self.assertRaises(paxtor.Deadlock, next, block(cluster.lock("k99", timeout=30)))
+        stacks[-1].close()
+
+    def test_a_wrapper_lends_no_lock_after_a_second_pop_all(self):
+        cluster = self.join()
+
+        class Wrapper(contextlib.nullcontext):
+            def __enter__(self):
+                with contextlib.ExitStack() as stack:
+                    self.held = [stack.enter_context(cluster.lock(key)) for key in "ab"]
+                    self.stacks = [stack.pop_all()]
+                self.first = stack
+                return self
+
+        with Wrapper() as wrapper:
+            for key, held in zip("ab", wrapper.held, strict=True):
+                self.assertEqual(next(block(cluster.lock(key, timeout=30))).token, held.token)
+            self.assertNotIn("pop_all", vars(wrapper.first) | vars(wrapper.stacks[0]))
+            with contextlib.closing(wrapper.stacks[0].pop_all()):
+                for key in "ab":
+                    self.assertRaises(paxtor.Deadlock, next, block(cluster.lock(key, timeout=30)))
+
+    def test_the_same_attribute_of_another_object_is_not_the_stack_of_a_statement(self):
+        lock = self.join().lock("k", timeout=30)
+        mine, job = types.SimpleNamespace(stack=contextlib.ExitStack()), types.SimpleNamespace()
+        with mine.stack:
+            held = mine.stack.enter_context(lock)
+            self.assertEqual(next(block(lock)).token, held.token)
+            job.stack = mine.stack.pop_all()
+            self.assertRaises(paxtor.Deadlock, next, block(lock))
+        job.stack.close()
 
     def test_blocks_without_a_statement_share_a_scope_but_no_lock(self):
         cluster = self.join()
