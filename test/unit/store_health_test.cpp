@@ -2,10 +2,13 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -89,6 +92,8 @@ struct stored_applier {
     for (auto out = log.take_output(); !out.empty(); out = log.take_output()) {
       send.insert(send.end(), out.send.begin(), out.send.end());
       told = out.news ? out.news->store : told;
+      for (const auto& order : out.read_cells)
+        std::ranges::move(read_cells(cells, order).send, std::back_inserter(send));
       if (!out.writes.empty())
         log.persisted(out.writes.back().id);
       if (!out.write_cells)
@@ -337,6 +342,27 @@ TEST_CASE("D2: a merge that ends after a later snapshot was installed brings no 
   voter.log.cells_written(voter.now);
   CHECK_FALSE(
     voter.log.machine().ask(registry::query_state{state_kind::lock, term::from_canonical("7")}));
+}
+
+TEST_CASE("D4: a copy ends at a snapshot whose last entry is a change of the voters") {
+  stored_applier voter;
+  voter.log.step(voter.now, b, paxos::learned_values{slot{11}, {}, slot{20}});
+  for (int turn = 0; turn < 4; ++turn)
+    voter.run(1s);
+  auto snapshot = snapshot_at(20, three());
+  const auto last_command = std::exchange(snapshot.last, snapshot.last.next());
+  voter.offer(snapshot);
+  REQUIRE(voter.log.applied() == snapshot.last);
+  const auto last_page = [&](index not_before) {
+    const registry::cell_request request{{std::nullopt, {last_command.value + 1}}, not_before, 1};
+    voter.log.step(voter.now, c, paxos::learn_state{1, blob{encode(request)}});
+    voter.run(0ms);
+    registry::cell_page page;
+    REQUIRE(decode(sent<paxos::learned_state>(voter.send, c).at(0).page.view(), page));
+    return page.kind;
+  };
+  CHECK(last_page(snapshot.last) == registry::page_kind::last);
+  CHECK(last_page(snapshot.last.next()) == registry::page_kind::not_now);
 }
 
 TEST_CASE("D4: a backup takes no snapshot from before it began") {

@@ -207,7 +207,12 @@ void applier::serve_page(const registry::cell_request& request, page_receiver to
     return;
   if (request.not_before <= learner_.last_index())
     learner_.want_snapshot_of(request.not_before);
-  reads_.emplace_back(page_order{request, to});
+  page_order order{request, to};
+  // The cell store's marks are those of the registry, which counts no change of the voters.
+  if (const auto& stored = learner_.stored(); stored && request.not_before <= stored->last)
+    if (const auto section = registry::cells_of_image(stored->image, false))
+      order.request.not_before = std::min(request.not_before, section->last);
+  reads_.emplace_back(std::move(order));
 }
 
 void applier::serve_backup_part(const ready_read& request, std::vector<to_node>& send) {
