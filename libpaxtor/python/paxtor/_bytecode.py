@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import opcode
+from collections.abc import Iterator
 from types import CodeType, FrameType
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -12,14 +13,23 @@ if TYPE_CHECKING:
 
 _BEGINS_WITH = frozenset(("SETUP_WITH", "BEFORE_WITH", "BEFORE_ASYNC_WITH", "LOAD_SPECIAL"))
 _LOADS_VARIABLE = ("LOAD_FAST", "LOAD_DEREF", "LOAD_NAME", "LOAD_GLOBAL")
+_STORES_VARIABLE = ("STORE_FAST", "STORE_DEREF", "STORE_NAME", "STORE_GLOBAL")
 _ENDS_WITH = opcode.opmap["WITH_EXCEPT_START"]
+
+
+class Name(NamedTuple):
+    """A variable, or an attribute of one."""
+
+    path: tuple[str, ...]
+    until: int
+    """The next assignment to it. From there on it may stand for something else."""
 
 
 class Statement(NamedTuple):
     """One item of a `with` statement."""
 
-    paths: tuple[tuple[str, ...], ...]
-    """Its subject and its target, if they are a variable or its attribute: (a, b) and (c,) for `with a.b as c`."""
+    names: tuple[Name, ...]
+    """Its subject and its target, as in `with a.b as c`."""
     line: int | None
     begin: int
     body: int
@@ -32,6 +42,13 @@ class Statement(NamedTuple):
         code, offset = frame.f_code, frame.f_lasti
         return offset >= self.body and (frame.f_lineno == self.line
                                         or _handlers_at(code, self.body)[0] in _handlers_at(code, offset))
+
+
+def frames_from(frame: FrameType | None) -> Iterator[FrameType]:
+    """The frame and its callers."""
+    while frame is not None:
+        yield frame
+        frame = frame.f_back
 
 
 def _instruction_of(frame: FrameType) -> str:
@@ -65,7 +82,7 @@ def _loaded_path(steps: list[Instruction], index: int) -> tuple[str, ...]:
 def _stored_path(steps: list[Instruction], index: int) -> tuple[str, ...]:
     if steps[index].opname == "STORE_ATTR":
         return (owner := _loaded_path(steps, index - 1)) and (*owner, steps[index].argval)
-    return tuple(name for name in _names_of(steps[index])[:1] if isinstance(name, str))
+    return _names_of(steps[index])[:1] if steps[index].opname.startswith(_STORES_VARIABLE) else ()
 
 
 @functools.lru_cache(maxsize=1024)
@@ -74,14 +91,20 @@ def statements_of(code: CodeType) -> tuple[Statement, ...]:
         return ()
     import dis
 
-    steps = [step for step in dis.get_instructions(code) if step.opname not in ("COPY", "EXTENDED_ARG")]
+    steps = [step for step in dis.get_instructions(code) if step.opname not in ("COPY", "DUP_TOP", "EXTENDED_ARG")]
+    assignments = [(path, step.offset) for at, step in enumerate(steps) if (path := _stored_path(steps, at))]
     found = []
     for index, step in enumerate(steps):
         if step.opname in _BEGINS_WITH and not step.argrepr.endswith("enter__"):
             store = next(at for at in range(index, len(steps)) if steps[at].opname.startswith(("STORE_", "POP_TOP")))
-            paths = _loaded_path(steps, index - 1), _stored_path(steps, store)
+            # `with (name := ...)` ends in a store.
+            paths = _loaded_path(steps, index - 1) or _stored_path(steps, index - 1), _stored_path(steps, store)
             line = next(line for start, end, line in code.co_lines() if start <= step.offset < end)
-            found.append(Statement(tuple(filter(None, paths)), line, step.offset, steps[store].offset))
+            body = steps[store].offset
+            names = tuple(Name(path, next((offset for assigned, offset in assignments
+                                           if offset > body and path[:len(assigned)] == assigned), len(code.co_code)))
+                          for path in paths if path)
+            found.append(Statement(names, line, step.offset, body))
     return tuple(found)
 
 

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 _COROUTINE_FLAG = 0x80  # CO_COROUTINE
 _NO_EXPIRY = "a lock stays valid for as long as its process is alive and reaches the cluster"
 _NOT_INSIDE = (". Only code inside a `with` statement gets that statement's lock again. Use one, also for an "
-               "ExitStack: `with ... as stack`. To pass a lock on to another thread, use acquire()")
+               "ExitStack. To pass a lock on to another thread, use acquire()")
 _OTHER_HABITS = {
     "locked": "use `held.valid` for your own lock, or cluster.observe(key) for any holder",
     "owned": "use `held.valid`, where `held` is the result of `with` or acquire()",
@@ -72,8 +72,7 @@ def _warn_if_held(number: int, handle: int, _: object, is_finalizing: Callable[[
 
 def _caller() -> object:
     """The current task, or else thread."""
-    loop = _waiting.running_loop()
-    return loop and sys.modules["asyncio"].current_task(loop) or threading.current_thread()
+    return _waiting.current_task() or threading.current_thread()
 
 
 class Held(OfThisProcess):

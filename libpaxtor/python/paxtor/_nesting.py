@@ -13,12 +13,14 @@ import weakref
 from types import FrameType
 from typing import TYPE_CHECKING, Any
 
-from . import _statements
-from ._bytecode import runs_a_job
-from ._statements import GENERATOR_FLAGS, Ender, Filled, Running, frames_from
+from . import _statements, _waiting
+from ._bytecode import frames_from, runs_a_job
+from ._statements import GENERATOR_FLAGS, Ender
 
 if TYPE_CHECKING:
     from asyncio import Task
+
+    from ._stacks import Filled
 
 _numbers = itertools.count(1)
 # With a scope for each of any number of ExitStacks, filling them would take quadratic time.
@@ -33,19 +35,43 @@ class Scope:
 
     __slots__ = ("__weakref__", "consumer", "ender", "exit_stacks", "frame", "number", "siblings", "task")
 
-    def __init__(self, frame: FrameType | None, ender: Ender | None, exit_stacks: tuple[Filled, ...],
-                 task: Task[object] | None) -> None:
-        self.frame, self.ender, self.exit_stacks = frame, ender, exit_stacks
-        self.task, self.number = task, next(_numbers)
-        self.consumer: FrameType | None = None
-        """The function that took a generator's items when the block began, or else the first of its job."""
+    def __init__(self) -> None:
+        self.number = next(_numbers)
         self.siblings: weakref.WeakSet[Scope] | None = None
         """Keeps a generator's entry in `_of_generators` alive."""
 
-    def encloses(self, running: Running) -> bool:
-        return (self.frame is not None and self.frame in running.frames
-                and (self.ender is None or self.ender.has_block(self.frame, running))
-                or running.will_end(self.exit_stacks))
+    def place(self, caller: FrameType, frame: FrameType | None, ender: Ender | None, exit_stacks: tuple[Filled, ...],
+              task: Task[object] | None) -> None:
+        self.frame, self.ender, self.exit_stacks, self.task = frame, ender, exit_stacks, task
+        self.consumer: FrameType | None = None
+        """The function that took a generator's items when the block began, or else the first of its job."""
+        is_generator = frame is not None and frame.f_code.co_flags & GENERATOR_FLAGS
+        if frame is not None and is_generator:
+            self.siblings = _of_generators.setdefault(frame, weakref.WeakSet())
+            self.siblings.add(self)
+        if frame is None or (_statements.enters_for_caller(frame) if is_generator else exit_stacks):
+            self.consumer = next(reversed(_job_of(list(frames_from(frame or caller)))), None)
+        elif is_generator:
+            above = next((one for one in frames_from(frame) if not one.f_code.co_flags & GENERATOR_FLAGS), None)
+            self.consumer = None if above is None or runs_a_job(above) else above
+        for stack in exit_stacks:
+            stack.contents.scopes.add(self)
+
+    def follow(self, stack: Filled, entering: FrameType) -> None:
+        """One of its ExitStacks is being entered, perhaps by another thread or task, which takes the blocks over."""
+        inner = tuple(itertools.takewhile(lambda one: one.contents is not stack.contents, self.exit_stacks))
+        if len(inner) == len(self.exit_stacks) or not all(one.is_whole() for one in inner):
+            return
+        task = _waiting.current_task()
+        if self.siblings is not None:
+            self.siblings.discard(self)
+        frames = _within(task, list(frames_from(entering)))
+        self.place(entering, *_statements.find(frames, False, (*inner, stack)), task)
+        _scopes.set((*(known for known in _scopes.get() if known() not in (self, None)), weakref.ref(self)))
+
+    def encloses(self, running: set[FrameType]) -> bool:
+        ender = self.ender
+        return ender.has_block(running) if ender else self.frame in running
 
 
 # The loop of a pool's thread stays on the stack when it has entered a `contextmanager` for a request. But such
@@ -66,7 +92,7 @@ def _job_of(stack: list[FrameType]) -> list[FrameType]:
 
 def _related(frame: FrameType, task: Task[object] | None, known: list[Scope]) -> tuple[list[Scope], list[Scope]]:
     stack = list(frames_from(frame))
-    running, in_job = Running(stack), None
+    running, in_job = set(stack), None
     outer = [scope for above in (_within(task, stack) if _of_generators else ())
              for scope in _of_generators.get(above, ()) if scope.encloses(running)]
     blocked = []
@@ -77,7 +103,7 @@ def _related(frame: FrameType, task: Task[object] | None, known: list[Scope]) ->
             in_job = in_job or set(_job_of(stack))
             # A coroutine that has returned does not remember its caller, so its task stands for that.
             is_of_task = task is not None and not (scope.frame and scope.frame.f_code.co_flags & GENERATOR_FLAGS)
-            if scope.task is task and (is_of_task or scope.consumer in running.frames or scope.frame in running.frames
+            if scope.task is task and (is_of_task or scope.consumer in running or scope.frame in running
                                        or not in_job.isdisjoint(frames_from(scope.consumer or scope.frame))):
                 blocked.append(scope)
         elif scope in outer:
@@ -104,16 +130,8 @@ def enter(caller: FrameType, task: Task[object] | None, is_statement: bool) -> t
     for scope in outer:
         if scope.frame is frame and scope.ender == ender and scope.exit_stacks == exit_stacks:
             return scope, outer, blocked
-    own = Scope(frame, ender, exit_stacks, task)
-    is_generator = frame is not None and frame.f_code.co_flags & GENERATOR_FLAGS
-    if frame is not None and is_generator:
-        own.siblings = _of_generators.setdefault(frame, weakref.WeakSet())
-        own.siblings.add(own)
-    if frame is None or is_generator and _statements.enters_for_caller(frame):
-        own.consumer = next(reversed(_job_of(list(frames_from(frame or caller)))), None)
-    elif is_generator:
-        consumer = next((above for above in frames_from(frame) if not above.f_code.co_flags & GENERATOR_FLAGS), None)
-        own.consumer = None if consumer is None or runs_a_job(consumer) else consumer
+    own = Scope()
+    own.place(caller, frame, ender, exit_stacks, task)
     if frame is None:  # Such blocks share a scope too, or many of them would take quadratic time.
         alike = [scope for scope in blocked if (scope.frame, scope.consumer, scope.task) == (None, own.consumer, task)]
         if len(alike) >= _MAX_STACKS_WITHOUT_STATEMENT:

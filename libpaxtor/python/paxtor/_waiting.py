@@ -162,6 +162,11 @@ def running_loop() -> asyncio.AbstractEventLoop | None:
     return find() if find else None
 
 
+def current_task() -> asyncio.Task[object] | None:
+    loop = running_loop()
+    return sys.modules["asyncio"].current_task(loop) if loop else None
+
+
 def loop_queue(loop: asyncio.AbstractEventLoop | None = None) -> LoopQueue:
     if (loop := loop or running_loop()) is None:
         raise Invalid("no event loop of asyncio runs here: use `with`, or call it through asyncio.run")

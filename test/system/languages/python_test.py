@@ -881,17 +881,14 @@ class Nesting(WithVoter):
 
         list(rows())
 
-    def test_the_exit_stack_around_a_loop_lends_a_lock_only_to_the_task_that_has_entered_it(self):
-        lock = self.join().lock("k", timeout=0)
-
-        async def token():
-            async with lock as held:
-                return held.token
+    def test_the_exit_stack_around_a_loop_lends_no_lock_to_a_task(self):
+        lock = self.join().lock("k", timeout=30)
 
         async def main():
-            self.assertEqual(stack.enter_context(lock).token, await token())
-            with self.assertRaises(paxtor.Busy):
-                await asyncio.create_task(token())
+            stack.enter_context(lock)
+            with self.assertRaises(paxtor.Deadlock):
+                async with lock:
+                    pass
 
         with contextlib.ExitStack() as stack:
             asyncio.run(main())
@@ -990,6 +987,92 @@ class Nesting(WithVoter):
                 with contextlib.closing(stack.pop_all()):
                     expect_deadlock()
 
+    def test_the_thread_or_task_that_enters_a_stack_takes_its_locks_over(self):
+        lock = self.join().lock("k", timeout=0)
+
+        def filled():
+            with contextlib.ExitStack() as stack:
+                return stack.enter_context(lock).token, stack.pop_all()
+
+        def work(stack):
+            with stack:
+                yield next(block(lock)).token
+
+        token, stack = filled()
+        with ThreadPoolExecutor(1) as pool:
+            steps = work(stack)
+            self.assertEqual(pool.submit(next, steps).result(), token)
+            self.assertRaises(paxtor.Busy, next, block(lock))
+            pool.submit(steps.close).result()
+
+        async def filled_async():
+            async with contextlib.AsyncExitStack() as stack:
+                await stack.enter_async_context(lock)
+                return stack.pop_all()
+
+        async def work_async(stack, inside, done):
+            async with stack, lock:
+                inside.set()
+                await done.wait()
+
+        async def main():
+            inside, done = asyncio.Event(), asyncio.Event()
+            worker = asyncio.create_task(work_async(await filled_async(), inside, done))
+            await asyncio.wait_for(inside.wait(), PATIENCE)
+            with self.assertRaises(paxtor.Busy):
+                async with lock:
+                    pass
+            done.set()
+            await worker
+            async with await filled_async(), lock:
+                pass
+
+        asyncio.run(main())
+
+    def test_a_name_that_now_stands_for_another_stack_lends_no_lock(self):
+        lock = self.join().lock("k", timeout=30)
+        with contextlib.ExitStack() as stack:
+            held = stack.enter_context(lock)
+            self.assertEqual(next(block(lock)).token, held.token)
+            stack = stack.pop_all()
+            self.assertRaises(paxtor.Deadlock, next, block(lock))
+            stack.close()
+            stack.enter_context(lock)
+            self.assertRaises(paxtor.Deadlock, next, block(lock))
+            stack.close()
+        with (stack := contextlib.ExitStack()):
+            held = stack.enter_context(lock)
+            self.assertEqual(next(block(lock)).token, held.token)
+            with contextlib.nullcontext(contextlib.ExitStack.pop_all(stack)) as passed_on:
+                self.assertRaises(paxtor.Deadlock, next, block(lock))
+        passed_on.close()
+
+    def test_a_wrapper_with_a_filled_stack_lends_its_lock_only_by_a_statement(self):
+        lock = self.join().lock("k", timeout=30)
+
+        class Resources(contextlib.ExitStack):
+            pass
+
+        def filled():
+            with Resources() as stack:
+                stack.enter_context(lock)
+                return stack.pop_all()
+
+        @contextlib.contextmanager
+        def entering():
+            with filled() as stack:
+                yield stack
+
+        @contextlib.contextmanager
+        def closing():
+            with contextlib.closing(filled()):
+                yield
+
+        with entering() as stack, lock:
+            self.assertIsInstance(stack, Resources)
+        with closing():
+            self.assertRaises(paxtor.Deadlock, next, block(lock))
+
     def test_many_stacks_without_a_statement_have_few_scopes_and_lend_only_their_own_locks(self):
         cluster = self.join()
         stacks = [contextlib.ExitStack() for _ in range(100)]
@@ -1008,13 +1091,11 @@ class Nesting(WithVoter):
                 with contextlib.ExitStack() as stack:
                     self.held = [stack.enter_context(cluster.lock(key)) for key in "ab"]
                     self.stacks = [stack.pop_all()]
-                self.first = stack
                 return self
 
         with Wrapper() as wrapper:
             for key, held in zip("ab", wrapper.held, strict=True):
                 self.assertEqual(next(block(cluster.lock(key, timeout=30))).token, held.token)
-            self.assertNotIn("pop_all", vars(wrapper.first) | vars(wrapper.stacks[0]))
             with contextlib.closing(wrapper.stacks[0].pop_all()):
                 for key in "ab":
                     self.assertRaises(paxtor.Deadlock, next, block(cluster.lock(key, timeout=30)))
@@ -1028,6 +1109,95 @@ class Nesting(WithVoter):
             job.stack = mine.stack.pop_all()
             self.assertRaises(paxtor.Deadlock, next, block(lock))
         job.stack.close()
+
+    def test_a_stack_that_is_filled_again_after_pop_all_keeps_its_new_lock(self):
+        cluster = self.join()
+        stack = contextlib.ExitStack()
+        self.addCleanup(stack.close)
+        stack.enter_context(cluster.lock("first"))
+        first = stack.pop_all()
+        stack.enter_context(cluster.lock("k"))
+        with first:
+            self.assertRaises(paxtor.Deadlock, next, block(cluster.lock("k", timeout=30)))
+
+    def test_a_wrapper_keeps_the_locks_of_its_stack_and_of_an_inner_one(self):
+        cluster = self.join()
+
+        class Wrapper(contextlib.nullcontext):
+            def __enter__(self):
+                with contextlib.ExitStack() as stack:
+                    stack.enter_context(cluster.lock("first"))
+                    held = stack.enter_context(contextlib.ExitStack()).enter_context(cluster.lock("k"))
+                    return held, stack.pop_all()
+
+        with Wrapper() as (held, kept):
+            self.addCleanup(kept.close)
+            self.assertEqual(next(block(cluster.lock("k", timeout=30))).token, held.token)
+
+    def test_a_stack_that_is_filled_early_lends_the_lock_of_a_wrappers_stack(self):
+        lock = self.join().lock("k", timeout=30)
+
+        @contextlib.contextmanager
+        def resources():
+            with contextlib.ExitStack() as inner:
+                yield inner.enter_context(lock)
+
+        stack = contextlib.ExitStack()
+        held = stack.enter_context(resources())
+        with stack:
+            self.assertEqual(next(block(lock)).token, held.token)
+
+    def test_an_exit_stack_may_be_an_attribute_of_a_class(self):
+        lock = self.join().lock("k", timeout=30)
+        owner = type("Owner", (), {"stack": contextlib.ExitStack()})()
+        with owner.stack:
+            self.assertEqual(owner.stack.enter_context(lock).token, next(block(lock)).token)
+
+    def test_the_outermost_of_three_stacks_passes_a_lock_on(self):
+        lock = self.join().lock("k", timeout=30)
+        with contextlib.ExitStack() as outer:
+            outer.enter_context(contextlib.ExitStack()).enter_context(contextlib.ExitStack()).enter_context(lock)
+            with contextlib.closing(outer.pop_all()):
+                self.assertRaises(paxtor.Deadlock, next, block(lock))
+
+    def test_an_exit_stack_may_follow_the_target_of_another_item(self):
+        lock = self.join().lock("k", timeout=30)
+        stack = contextlib.ExitStack()
+        with contextlib.nullcontext() as _, stack:  # Python 3.13 stores and loads in one instruction.
+            self.assertEqual(stack.enter_context(lock).token, next(block(lock)).token)
+
+    def test_an_exit_stack_may_be_a_variable_of_an_outer_function(self):
+        lock = self.join().lock("k", timeout=30)
+        stack = contextlib.ExitStack()
+
+        def run():
+            with stack:
+                self.assertEqual(stack.enter_context(lock).token, next(block(lock)).token)
+
+        run()
+
+    def test_a_stack_that_is_filled_early_lends_no_lock_of_a_later_one(self):
+        cluster = self.join()
+        early, passed_on = contextlib.ExitStack(), contextlib.ExitStack()
+        self.addCleanup(passed_on.close)
+        early.enter_context(cluster.lock("first"))
+        with early:
+            passed_on.enter_context(cluster.lock("k"))
+            self.assertRaises(paxtor.Deadlock, next, block(cluster.lock("k", timeout=30)))
+
+    def test_a_wrapper_lends_no_lock_of_an_inner_stack_that_is_passed_on(self):
+        lock = self.join().lock("k", timeout=30)
+
+        class Wrapper(contextlib.nullcontext):
+            def __enter__(self):
+                with contextlib.ExitStack() as stack:
+                    inner = stack.enter_context(contextlib.ExitStack())
+                    inner.enter_context(lock)
+                    self.stack = stack.pop_all()
+                return inner
+
+        with Wrapper() as inner, contextlib.closing(inner.pop_all()):
+            self.assertRaises(paxtor.Deadlock, next, block(lock))
 
     def test_blocks_without_a_statement_share_a_scope_but_no_lock(self):
         cluster = self.join()
