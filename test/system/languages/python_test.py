@@ -233,14 +233,14 @@ class Locks(WithVoter):
             return stack
 
         async def main():
-            async with await left_open_async():
+            async with contextlib.aclosing(await left_open_async()):
                 with self.assertRaises(paxtor.Deadlock):
                     async with lock:
                         pass
 
         for _ in block(lock):
             self.assertRaises(paxtor.Deadlock, write)
-        with left_open(), self.assertRaisesRegex(paxtor.Deadlock, "Use one"):
+        with contextlib.closing(left_open()), self.assertRaisesRegex(paxtor.Deadlock, "Use one"):
             write()
         asyncio.run(main())
 
