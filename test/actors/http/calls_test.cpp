@@ -9,6 +9,7 @@
 #include <stdexcept>
 #include <string>
 #include <thread>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -289,7 +290,8 @@ TEST_CASE_FIXTURE(purses, "http calls: a node that leaves turns unready, and ans
   REQUIRE(eventually([] { return handlers_waiting == 1; }));
   const auto gateway = cluster.node("v1").cluster();
   SUBCASE("with their replies") {
-    const auto left = std::async(std::launch::async, [&] { gateway.drain_and_leave(patience); });
+    const auto left =
+      std::async(std::launch::async, [&] { return gateway.drain_and_leave(patience); });
     CHECK(eventually([&] { return post("purse/ann/steal").status == 503; }));
     CHECK(get(port, "/readyz").body.find("this node stops") != std::string::npos);
     CHECK(get(port, "/livez").status == 200);
@@ -300,7 +302,7 @@ TEST_CASE_FIXTURE(purses, "http calls: a node that leaves turns unready, and ans
     left.wait();
   }
   SUBCASE("as unknown, when its grace period is over") {
-    gateway.drain_and_leave(50ms);
+    std::ignore = gateway.drain_and_leave(50ms);
     check_error(next_answer(client), 504, "unknown", "has stopped");
   }
   CHECK(post("purse/ann/get").json()["code"] == "not_joined");
