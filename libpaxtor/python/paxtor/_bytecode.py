@@ -93,12 +93,16 @@ def statements_of(code: CodeType) -> tuple[Statement, ...]:
 
     steps = [step for step in dis.get_instructions(code) if step.opname not in ("COPY", "DUP_TOP", "EXTENDED_ARG")]
     assignments = [(path, step.offset) for at, step in enumerate(steps) if (path := _stored_path(steps, at))]
+    jump_targets = [step.argval for step in steps if step.opcode in opcode.hasjrel or step.opcode in opcode.hasjabs]
     found = []
     for index, step in enumerate(steps):
         if step.opname in _BEGINS_WITH and not step.argrepr.endswith("enter__"):
             store = next(at for at in range(index, len(steps)) if steps[at].opname.startswith(("STORE_", "POP_TOP")))
             # `with (name := ...)` ends in a store.
-            paths = _loaded_path(steps, index - 1) or _stored_path(steps, index - 1), _stored_path(steps, store)
+            subject = _loaded_path(steps, index - 1) or _stored_path(steps, index - 1)
+            if any(steps[index - len(subject)].offset < target <= step.offset for target in jump_targets):
+                subject = ()  # `with a or b` may have chosen the other one.
+            paths = subject, _stored_path(steps, store)
             line = next(line for start, end, line in code.co_lines() if start <= step.offset < end)
             body = steps[store].offset
             names = tuple(Name(path, next((offset for assigned, offset in assignments

@@ -1073,6 +1073,14 @@ class Nesting(WithVoter):
         with closing():
             self.assertRaises(paxtor.Deadlock, next, block(lock))
 
+    def test_a_statement_that_has_chosen_another_manager_lends_no_lock(self):
+        lock = self.join().lock("k", timeout=30)
+        other, stack = contextlib.nullcontext(), contextlib.ExitStack()
+        with other or stack, other if lock else stack:
+            stack.enter_context(lock)
+            self.assertRaises(paxtor.Deadlock, next, block(lock))
+        stack.close()
+
     def test_many_stacks_without_a_statement_have_few_scopes_and_lend_only_their_own_locks(self):
         cluster = self.join()
         stacks = [contextlib.ExitStack() for _ in range(100)]
